@@ -1,15 +1,15 @@
 // What each folder may import, enforced. Anything absent from the table is an error.
 /** What every edge may import: the way into a node, as its clients have it. */
-const door = ['packages/edge', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/client'];
+const edgeBase = ['packages/edge', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/client'];
 
 /** Edges: what hangs on a node and is no part of the log. Each with what it is about. Nothing but their list imports one. */
 const edges = {
-  'packages/edge-console': [...door, 'packages/metadata', 'packages/schemas'],
-  'packages/edge-http': door,
-  'packages/edge-otlp': [...door, 'packages/log-service'],
-  'packages/edge-scaler': door,
-  'packages/edge-schemas': [...door, 'packages/schemas'],
-  'packages/edge-sql': [...door, 'packages/sql'],
+  'packages/edge-console': [...edgeBase, 'packages/metadata', 'packages/schemas'],
+  'packages/edge-http': edgeBase,
+  'packages/edge-otlp': [...edgeBase, 'packages/log-service'],
+  'packages/edge-scaler': edgeBase,
+  'packages/edge-schemas': [...edgeBase, 'packages/schemas'],
+  'packages/edge-sql': [...edgeBase, 'packages/sql'],
 };
 const EDGE_LIST = '^packages\\/cli\\/src\\/node\\/edges\\.ts$';
 

@@ -61,14 +61,14 @@ export async function commitsPerSecond(
 ): Promise<number> {
   let committed = 0;
   const until = performance.now() + seconds * 1000;
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     while (performance.now() < until) {
       await commit();
       committed += 1;
     }
   };
   const took = await timed(async () => {
-    await Promise.all(Array.from({ length: inFlight }, lane));
+    await Promise.all(Array.from({ length: inFlight }, worker));
   });
   return committed / took;
 }

@@ -147,17 +147,17 @@ export class GroupSubject {
     call: (n: number) => Promise<unknown>,
   ): Promise<{ readonly perSecond: number; readonly micros: number }> {
     let made = 0;
-    const lanes = async (until: number): Promise<void> => {
-      const lane = async (): Promise<void> => {
+    const workers = async (until: number): Promise<void> => {
+      const worker = async (): Promise<void> => {
         while (performance.now() < until) await call(made++);
       };
-      await Promise.all(Array.from({ length: IN_FLIGHT }, lane));
+      await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
     };
     // Compiled code is part of a server's normal state.
-    await lanes(performance.now() + seconds * 300);
+    await workers(performance.now() + seconds * 300);
     made = 0;
     const cpuBefore = this.#cpu();
-    const took = await timed(() => lanes(performance.now() + seconds * 1000));
+    const took = await timed(() => workers(performance.now() + seconds * 1000));
     return { perSecond: made / took, micros: ((this.#cpu() - cpuBefore) / made) * 1e6 };
   }
 

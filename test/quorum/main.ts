@@ -17,7 +17,7 @@ import { parseArgs } from 'node:util';
 import { Controllers } from './controllers.js';
 import { Workload } from './workload.js';
 
-const LANES = { writers: 6, readers: 6, creators: 1 };
+const WORKERS = { writers: 6, readers: 6, creators: 1 };
 /** Queries that the stopped leader finds when it goes on, one after another. */
 const QUERY_STOPPED_EVERY_MS = 50;
 
@@ -159,7 +159,7 @@ async function main(): Promise<number> {
   const run = new Run(given, controllers, workload);
   try {
     await workload.prepare();
-    workload.start(LANES);
+    workload.start(WORKERS);
     for (let number = 1; number <= given.kills && run.problems.length === 0; number++) await run.kill(number);
     if (given.pauseSeconds > 0 && run.problems.length === 0) await run.pause();
     await workload.finish();

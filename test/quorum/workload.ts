@@ -35,7 +35,7 @@ export class Workload {
   #answered = 0;
   #running = true;
   #leaderId = 1;
-  #lanes: Promise<unknown> = Promise.resolve();
+  #workers: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly controllers: Controllers,
@@ -79,18 +79,18 @@ export class Workload {
     for (const name of REGISTERS) await this.#create(name);
   }
 
-  start(lanes: { readonly writers: number; readonly readers: number; readonly creators: number }): void {
-    const many = (count: number, step: () => Promise<void>) => Array.from({ length: count }, () => this.#lane(step));
-    this.#lanes = Promise.all([
-      ...many(lanes.writers, () => this.#write()),
-      ...many(lanes.readers, () => this.#read()),
-      ...many(lanes.creators, () => this.#create(`t${this.#made++}`)),
+  start(workers: { readonly writers: number; readonly readers: number; readonly creators: number }): void {
+    const many = (count: number, step: () => Promise<void>) => Array.from({ length: count }, () => this.#worker(step));
+    this.#workers = Promise.all([
+      ...many(workers.writers, () => this.#write()),
+      ...many(workers.readers, () => this.#read()),
+      ...many(workers.creators, () => this.#create(`t${this.#made++}`)),
     ]);
   }
 
   async finish(): Promise<void> {
     this.#running = false;
-    await this.#lanes;
+    await this.#workers;
   }
 
   /** Sends later calls to this leader. A call that is refused looks for the leader by itself. */
@@ -134,7 +134,7 @@ export class Workload {
     return missing;
   }
 
-  async #lane(step: () => Promise<void>): Promise<void> {
+  async #worker(step: () => Promise<void>): Promise<void> {
     while (this.#running) {
       try {
         await step();

@@ -9,7 +9,7 @@ import type { Values } from './cluster.js';
 
 export const TOPIC = 'clicks';
 const GROUP = 'billing';
-const LANES = 2;
+const WORKERS = 2;
 const PAUSE_MS = 20;
 const ASK_EVERY_MS = 500;
 
@@ -42,7 +42,8 @@ export class Load {
     const [direct, through] = [connect('leaders'), connect('bootstrap')];
     const consumer = direct.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
     const crew: Crew = { isWorking: true, consumer, clients: [direct, through], work: [] };
-    for (const one of crew.clients) for (let lane = 0; lane < LANES; lane++) crew.work.push(this.#write(crew, one));
+    for (const one of crew.clients)
+      for (let worker = 0; worker < WORKERS; worker++) crew.work.push(this.#write(crew, one));
     crew.work.push(this.#ask(crew, through), this.#read(consumer));
     this.#crew = crew;
     if (before !== undefined) await this.#end(before);

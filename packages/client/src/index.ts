@@ -36,12 +36,14 @@ export type { NodeCallOptions, NodePoolParts } from './cluster/node-pool.js';
 
 export { conflictOf } from '@barnabas/protocol';
 export { ConditionalAppends } from './produce/conditional-appends.js';
-export { BatchForwarder, ForwardLane } from './produce/batch-forwarder.js';
+export { BatchForwarder, PartitionForwarder } from './produce/batch-forwarder.js';
+/** @deprecated Use `PartitionForwarder`. */
+export { PartitionForwarder as ForwardLane } from './produce/batch-forwarder.js';
 export type { BatchForwarderOptions } from './produce/batch-forwarder.js';
 export { LeaderProduceStream } from './produce/leader-produce-stream.js';
 export type { LeaderProduceStreamParts, ProduceAnswer } from './produce/leader-produce-stream.js';
 export type { AppendResult, OutboundBatch, WireCondition } from './produce/outbound.js';
-export { isBehindOthers, lastRefusalOf } from './produce/partition-lane.js';
+export { isBehindOthers, lastRefusalOf } from './produce/partition-sender.js';
 export type { ProduceDispatcher } from './produce/produce-dispatcher.js';
 export { LingerQueue } from './producer/linger-queue.js';
 export { ProducerIds } from './producer/producer-ids.js';

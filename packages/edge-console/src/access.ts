@@ -2,8 +2,8 @@
 import { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
-import { DOOR_ADDRESS } from '@barnabas/edge/door';
-import type { Admitted, CallerDoor, HttpCaller } from '@barnabas/edge/door';
+import { LOCAL_ADDRESS } from '@barnabas/edge/local-server';
+import type { Admitted, LocalServer, HttpCaller } from '@barnabas/edge/local-server';
 import type { RecentChanges } from './recent-changes.js';
 
 const CLIENT_ID = 'console';
@@ -38,14 +38,14 @@ export interface CallerView {
 
 /** Throws SASL_AUTHENTICATION_FAILED without valid credentials, where they are asked for. */
 export async function viewOf(
-  door: CallerDoor,
+  localServer: LocalServer,
   from: HttpCaller,
   { connect, changes }: Pick<CallerView, 'connect' | 'changes'>,
 ): Promise<CallerView> {
-  const { identity, principal, channel, permits, connector } = await door.admit(from, CLIENT_ID);
-  const { clock, timers, random } = door.environment;
+  const { identity, principal, channel, permits, connector } = await localServer.admit(from, CLIENT_ID);
+  const { clock, timers, random } = localServer.environment;
   const client = new BarnabasClient({
-    bootstrap: DOOR_ADDRESS,
+    bootstrap: LOCAL_ADDRESS,
     route: 'bootstrap',
     connector,
     defaultApiTimeoutMs: TIMEOUT_MS,

@@ -14,8 +14,8 @@ export function makeConsole(parts: EdgeParts, { config }: EdgeSettings<ConsoleCo
   let site: ConsoleSite | undefined;
   return {
     isFront: true,
-    sites(door) {
-      site = new ConsoleSite({ door, hosts, connect, changes });
+    sites(localServer) {
+      site = new ConsoleSite({ localServer, hosts, connect, changes });
       return [site];
     },
     start: async () => changes.begin(),

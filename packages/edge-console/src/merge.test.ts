@@ -1,29 +1,34 @@
 import { Merge } from './merge.js';
-import type { Lane, Order } from './merge.js';
+import type { Cursor, Order } from './merge.js';
 import type { ShownRecord } from './shapes.js';
 
 /** `times` in the order of the search, from offset 100 on. */
-function lane(partition: number, times: readonly number[], left = 0, edgeMs: number | undefined = times.at(-1)): Lane {
+function cursor(
+  partition: number,
+  times: readonly number[],
+  left = 0,
+  edgeMs: number | undefined = times.at(-1),
+): Cursor {
   const found = times.map((timestamp, at): ShownRecord => {
     return { partition, offset: 100 - at, timestamp, key: null, value: null, headers: [] };
   });
   return { partition, from: 0, to: left, found, edgeMs, turns: 0, ties: 0 };
 }
 
-const merged = (order: Order, lanes: readonly Lane[], wanted = 10) => {
-  const merge = new Merge(lanes, order);
+const merged = (order: Order, cursors: readonly Cursor[], wanted = 10) => {
+  const merge = new Merge(cursors, order);
   const taken = merge.take(wanted).map(({ partition, timestamp }) => `${partition}@${timestamp}`);
   return { taken, unread: merge.unread.map(({ partition }) => partition), places: merge.places };
 };
 
 test('the newest come first, and those of one time from each partition in turns', () => {
-  const lanes = [lane(0, [9, 9, 9, 4]), lane(1, [9, 9, 5]), lane(2, [9, 6])];
-  expect(merged('newest', lanes, 8).taken).toEqual(['0@9', '1@9', '0@9', '2@9', '1@9', '0@9', '2@6', '1@5']);
+  const cursors = [cursor(0, [9, 9, 9, 4]), cursor(1, [9, 9, 5]), cursor(2, [9, 6])];
+  expect(merged('newest', cursors, 8).taken).toEqual(['0@9', '1@9', '0@9', '2@9', '1@9', '0@9', '2@6', '1@5']);
 });
 
 test('a record waits until no partition can have one before it', () => {
   // Partition 1 was read down to 8 and had no match.
-  const behind = [lane(0, [9, 7, 3], 50), lane(1, [], 40, 8)];
+  const behind = [cursor(0, [9, 7, 3], 50), cursor(1, [], 40, 8)];
   expect(merged('newest', behind)).toEqual({
     taken: ['0@9'],
     unread: [1],
@@ -33,11 +38,11 @@ test('a record waits until no partition can have one before it', () => {
     ],
   });
   expect(new Merge(behind, 'newest').take(10, false).length).toBe(2);
-  const done = [lane(0, [9, 7]), lane(1, [], 0, 8)];
+  const done = [cursor(0, [9, 7]), cursor(1, [], 0, 8)];
   expect(merged('newest', done)).toEqual({ taken: ['0@9', '0@7'], unread: [], places: [] });
 });
 
 test('the oldest come first, too', () => {
-  const lanes = [lane(0, [1, 5]), lane(1, [2], 0), lane(2, [], 9, 4)];
-  expect(merged('oldest', lanes)).toMatchObject({ taken: ['0@1', '1@2'], unread: [2] });
+  const cursors = [cursor(0, [1, 5]), cursor(1, [2], 0), cursor(2, [], 9, 4)];
+  expect(merged('oldest', cursors)).toMatchObject({ taken: ['0@1', '1@2'], unread: [2] });
 });

@@ -16,7 +16,7 @@ import type { Filters } from './matcher.js';
 import { decodingOfRecord, decodingOfTopic } from './decoding.js';
 import type { Decode } from './decoding.js';
 import { Merge } from './merge.js';
-import type { Lane } from './merge.js';
+import type { Cursor } from './merge.js';
 import { PREVIEW, showRecord } from './shapes.js';
 import type { Extent, ShownRecord } from './shapes.js';
 
@@ -68,14 +68,14 @@ export async function search(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = view.client.router.environment;
-  const lanes = await lanesOf(view.client, asked);
+  const cursors = await cursorsOf(view.client, asked);
   const isNewest = asked.order === 'newest';
-  const ends = Object.fromEntries(lanes.map(({ partition, to }) => [partition, to]));
-  const total = lanes.reduce((sum, { from, to }) => sum + to - from, 0);
+  const ends = Object.fromEntries(cursors.map(({ partition, to }) => [partition, to]));
+  const total = cursors.reduce((sum, { from, to }) => sum + to - from, 0);
   const decode = await decodingOfTopic(view.client, asked.topic);
   const matches = matcherOf(asked, decode);
   const isFilter = asked.key !== undefined || asked.text !== undefined || asked.where !== undefined;
-  const sizes = new Map<Lane, number>();
+  const sizes = new Map<Cursor, number>();
   let [read, wanted, toldAt, gaveAt] = [0, asked.limit, clock.monotonic(), clock.monotonic()];
   const passed = (offsets: number) => {
     read += offsets;
@@ -84,16 +84,16 @@ export async function search(
     tell({ progress: { read: Math.min(read, total), total } });
   };
   tell({ progress: { read, total } });
-  const merge = new Merge(lanes, asked.order);
+  const merge = new Merge(cursors, asked.order);
   while (wanted > 0 && !signal.aborted) {
     const queue = [...merge.unread];
     const isDone = queue.length === 0;
     const work = async () => {
-      for (let lane = queue.shift(); lane !== undefined && !signal.aborted; lane = queue.shift()) {
+      for (let cursor = queue.shift(); cursor !== undefined && !signal.aborted; cursor = queue.shift()) {
         view.check();
-        const size = sizes.get(lane) ?? (isFilter ? Math.max(asked.limit, FIRST_WINDOW) : asked.limit);
-        sizes.set(lane, Math.min(size * 4, LARGEST_WINDOW));
-        await readWindow(view, asked, lane, { size, wanted, matches, decode, passed, signal });
+        const size = sizes.get(cursor) ?? (isFilter ? Math.max(asked.limit, FIRST_WINDOW) : asked.limit);
+        sizes.set(cursor, Math.min(size * 4, LARGEST_WINDOW));
+        await readWindow(view, asked, cursor, { size, wanted, matches, decode, passed, signal });
       }
     };
     await Promise.all(Array.from({ length: AT_ONCE }, work));
@@ -110,11 +110,11 @@ export async function search(
   tell({ progress: { read: Object.keys(next).length === 0 ? total : Math.min(read, total), total } });
   const newer = isNewest
     ? ends
-    : Object.fromEntries(lanes.map((lane) => [lane.partition, next[lane.partition] ?? lane.to]));
+    : Object.fromEntries(cursors.map((cursor) => [cursor.partition, next[cursor.partition] ?? cursor.to]));
   tell({ end: { next, newer } });
 }
 
-async function lanesOf(client: BarnabasClient, asked: Search): Promise<Lane[]> {
+async function cursorsOf(client: BarnabasClient, asked: Search): Promise<Cursor[]> {
   const { topic, partition, since, until, next, order, fromOffset = 0 } = asked;
   const [described] = await client.admin().describeTopics([topic]);
   const all = described?.partitions.map((one) => one.partition) ?? [];
@@ -156,12 +156,12 @@ interface Reading {
   readonly signal: AbortSignal;
 }
 
-/** Reads on where the lane stopped, for so many offsets, and keeps as many records as are wanted. */
-async function readWindow(view: CallerView, { topic, order }: Search, lane: Lane, reading: Reading): Promise<void> {
+/** Reads on where the cursor stopped, for so many offsets, and keeps as many records as are wanted. */
+async function readWindow(view: CallerView, { topic, order }: Search, cursor: Cursor, reading: Reading): Promise<void> {
   const isNewest = order === 'newest';
   const window: Window = {
-    from: isNewest ? Math.max(lane.from, lane.to - reading.size) : lane.from,
-    to: isNewest ? lane.to : Math.min(lane.to, lane.from + reading.size),
+    from: isNewest ? Math.max(cursor.from, cursor.to - reading.size) : cursor.from,
+    to: isNewest ? cursor.to : Math.min(cursor.to, cursor.from + reading.size),
   };
   const found: ShownRecord[] = [];
   let [at, isFull] = [window.from, false];
@@ -185,7 +185,7 @@ async function readWindow(view: CallerView, { topic, order }: Search, lane: Lane
     return false;
   };
   try {
-    await readRecords(view, { topic, partition: lane.partition, ...window }, isRead, reading.signal);
+    await readRecords(view, { topic, partition: cursor.partition, ...window }, isRead, reading.signal);
   } catch (error) {
     // Retention has taken the records since the search began.
     if (!(error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE')) throw error;
@@ -194,10 +194,10 @@ async function readWindow(view: CallerView, { topic, order }: Search, lane: Lane
   if (isNewest) found.reverse();
   // The last one that was kept is where a full window ends.
   const last = isFull ? found.at(-1) : undefined;
-  lane.found = found;
-  lane.edgeMs = last?.timestamp ?? (isNewest ? firstMs : lastMs) ?? lane.edgeMs;
-  if (isNewest) lane.to = last?.offset ?? window.from;
-  else lane.from = last === undefined ? window.to : last.offset + 1;
+  cursor.found = found;
+  cursor.edgeMs = last?.timestamp ?? (isNewest ? firstMs : lastMs) ?? cursor.edgeMs;
+  if (isNewest) cursor.to = last?.offset ?? window.from;
+  else cursor.from = last === undefined ? window.to : last.offset + 1;
 }
 
 interface Stretch {

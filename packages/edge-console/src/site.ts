@@ -12,7 +12,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
-import type { CallerDoor } from '@barnabas/edge/door';
+import type { LocalServer } from '@barnabas/edge/local-server';
 import { viewOf } from './access.js';
 import type { CallerView, ConnectWorkers } from './access.js';
 import { CHANGES, PAGES } from './api.js';
@@ -23,7 +23,7 @@ import { search } from './search.js';
 import type { SearchNews } from './search.js';
 
 export interface ConsoleOptions {
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
   /** Host names that browsers may use, beside IP addresses and localhost. */
   readonly hosts: readonly string[];
   readonly changes: RecentChanges;
@@ -51,14 +51,14 @@ const MAX_BODY_BYTES = 4 * 1024 * 1024;
 
 export class ConsoleSite implements HttpSite {
   readonly path = ROOT;
-  readonly #door: CallerDoor;
+  readonly #localServer: LocalServer;
   readonly #shared: Pick<CallerView, 'connect' | 'changes'>;
   readonly #guard: OriginGuard;
   readonly #files = readFiles();
   readonly #searches = new Set<AbortController>();
 
-  constructor({ door, hosts, ...shared }: ConsoleOptions) {
-    this.#door = door;
+  constructor({ localServer, hosts, ...shared }: ConsoleOptions) {
+    this.#localServer = localServer;
     this.#shared = shared;
     this.#guard = new OriginGuard(hosts);
   }
@@ -80,7 +80,7 @@ export class ConsoleSite implements HttpSite {
         this.#sendFile(name, response);
         return;
       }
-      const view = await viewOf(this.#door, request, this.#shared);
+      const view = await viewOf(this.#localServer, request, this.#shared);
       try {
         await this.#serve(view, name.slice(API.length), new URLSearchParams(query), response);
       } finally {

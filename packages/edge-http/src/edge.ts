@@ -5,8 +5,8 @@ import { HttpApi } from './http-api.js';
 export function makeHttpApi({ hosts }: EdgeParts): Edge {
   let api: HttpApi | undefined;
   return {
-    sites(door) {
-      api = new HttpApi({ door, hosts });
+    sites(localServer) {
+      api = new HttpApi({ localServer, hosts });
       return [api];
     },
     stop: async () => api?.close(),

@@ -7,7 +7,7 @@
  *                                             new ones, until the caller closes the connection
  *   POST /v1/sql                              the body has statements; each row, and each message, is a line of JSON
  *
- * Callers are who they are over gRPC, with its access rules and quotas (caller-door.ts), and requests that another site
+ * Callers are who they are over gRPC, with its access rules and quotas (local-server.ts), and requests that another site
  * makes a browser send are refused (guards.ts).
  */
 import { once } from 'node:events';
@@ -24,11 +24,11 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { MessageStream, ServiceClient } from '@barnabas/rpc';
-import type { CallerDoor } from '@barnabas/edge/door';
+import type { LocalServer } from '@barnabas/edge/local-server';
 import { fail, OriginGuard, Parameters, readBody, sendJson, textOf } from '@barnabas/edge/http';
 
 export interface HttpApiOptions {
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
   /** Host names that callers may use, beside IP addresses and localhost. */
   readonly hosts: readonly string[];
 }
@@ -50,16 +50,16 @@ const MAX_FOLLOWERS = 1_000;
 
 export class HttpApi implements HttpSite {
   readonly path = ROOT;
-  readonly #door: CallerDoor;
+  readonly #localServer: LocalServer;
   readonly #guard: OriginGuard;
   readonly #timers: Timers;
   /** Answers that go on. */
   readonly #reading = new Set<() => void>();
 
-  constructor({ door, hosts }: HttpApiOptions) {
-    this.#door = door;
+  constructor({ localServer, hosts }: HttpApiOptions) {
+    this.#localServer = localServer;
     this.#guard = new OriginGuard(hosts);
-    this.#timers = door.environment.timers;
+    this.#timers = localServer.environment.timers;
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -79,7 +79,7 @@ export class HttpApi implements HttpSite {
         sendJson(response, 405, { message: `${method} is not served here` });
         return;
       }
-      const { channel, connector, identity } = await this.#door.admit(request, CLIENT_ID);
+      const { channel, connector, identity } = await this.#localServer.admit(request, CLIENT_ID);
       try {
         const log = channel.client(v1.LogServiceDefinition);
         const parameters = new Parameters(new URLSearchParams(query));

@@ -6,7 +6,7 @@ import type { OtlpSettings } from './otlp-service.js';
 import { otlpSites } from './otlp-sites.js';
 
 export function makeOtlp(parts: EdgeParts, { config, isLocal }: EdgeSettings<OtlpConfig>): Edge {
-  const { environment, door, hosts, onFault } = parts;
+  const { environment, localServer, hosts, onFault } = parts;
   const topics = {
     logs: config['otlp.logs.topic'],
     metrics: config['otlp.metrics.topic'],
@@ -15,7 +15,7 @@ export function makeOtlp(parts: EdgeParts, { config, isLocal }: EdgeSettings<Otl
   const settings: OtlpSettings = { topics, encoding: config['otlp.encoding'], keyed: config['otlp.record.keys'] };
   const signals = (config['http.api.enable'] ?? isLocal) ? servedSignals(settings) : [];
   return {
-    services: otlpServices({ settings, clock: environment.clock, door, onFault }),
-    sites: (way) => otlpSites({ door: way, hosts, signals }),
+    services: otlpServices({ settings, clock: environment.clock, localServer, onFault }),
+    sites: (way) => otlpSites({ localServer: way, hosts, signals }),
   };
 }

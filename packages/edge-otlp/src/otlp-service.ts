@@ -11,7 +11,7 @@ import { timeToTry } from '@barnabas/log-service';
 import { BarnabasError, errorFromProto, otlp, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, FaultListener, ServiceClient, ServiceRegistration } from '@barnabas/rpc';
-import type { CallerDoor } from '@barnabas/edge/door';
+import type { LocalServer } from '@barnabas/edge/local-server';
 import { countOf, halvesOf, OTLP_SIGNALS, partsOf, valueOf } from './records.js';
 import type { OtlpEncoding, TelemetryPart } from './records.js';
 
@@ -27,7 +27,7 @@ export interface OtlpServiceParts {
   readonly settings: OtlpSettings;
   readonly clock: Clock;
   /** Undefined: the gateway cannot check callers, and refuses all exports. */
-  readonly door: () => CallerDoor | undefined;
+  readonly localServer: () => LocalServer | undefined;
   readonly onFault: FaultListener;
 }
 
@@ -47,17 +47,17 @@ export function otlpServices(parts: OtlpServiceParts): readonly ServiceRegistrat
 }
 
 async function write(
-  { settings, clock, door: doorOf }: OtlpServiceParts,
+  { settings, clock, localServer: localServerOf }: OtlpServiceParts,
   signal: otlp.Signal,
   { resources }: otlp.ExportRequest,
   context: CallContext,
 ): Promise<otlp.ExportResponse> {
   if (!otlp.hasItems(resources)) return {};
-  const door = doorOf();
-  if (door === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway does not serve OTLP');
+  const localServer = localServerOf();
+  if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway does not serve OTLP');
   const { principal, address, clientId } = context.caller;
   const caller = { principal, address, clientId: clientId === '' ? CLIENT_ID : clientId };
-  const { channel, connector } = door.open({ identity: undefined, ...caller });
+  const { channel, connector } = localServer.open({ identity: undefined, ...caller });
   const log = channel.client(v1.LogServiceDefinition);
   const deadline = clock.monotonic() + timeToTry(context);
   const refused: Refusal[] = [];

@@ -1,6 +1,6 @@
 /**
  * OTLP over HTTP: POST /v1/logs, /v1/metrics and /v1/traces, in Protocol Buffers or JSON, plain or in gzip. Each is a call
- * of the service (otlp-service.ts) by the caller who is let in by caller-door.ts. Requests that another site makes a
+ * of the service (otlp-service.ts) by the caller who is let in by local-server.ts. Requests that another site makes a
  * browser send are refused (guards.ts). Failures are a google.rpc.Status in the encoding of the request.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -9,11 +9,11 @@ import { gunzip } from 'node:zlib';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, otlp, toBarnabasError } from '@barnabas/protocol';
 import { RETRY_AFTER_SECONDS } from '@barnabas/rpc';
-import type { CallerDoor } from '@barnabas/edge/door';
+import type { LocalServer } from '@barnabas/edge/local-server';
 import { beginFailure, OriginGuard, readBody, send } from '@barnabas/edge/http';
 
 export interface OtlpSitesOptions {
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
   /** Host names that callers may use, beside IP addresses and localhost. */
   readonly hosts: readonly string[];
   readonly signals: readonly otlp.Signal[];
@@ -25,7 +25,7 @@ const CLIENT_ID = 'otlp';
 /** Packed and unpacked; a call over gRPC has as many. */
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
 
-export function otlpSites({ door, hosts, signals }: OtlpSitesOptions): readonly HttpSite[] {
+export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): readonly HttpSite[] {
   const guard = new OriginGuard(hosts);
   return signals.map((signal) => ({
     path: `/v1/${signal}`,
@@ -34,7 +34,7 @@ export function otlpSites({ door, hosts, signals }: OtlpSitesOptions): readonly 
       const isJson = typeOf(request) === JSON_TYPE;
       try {
         guard.checkSite(request);
-        const answer = await exported(door, signal, request, isJson);
+        const answer = await exported(localServer, signal, request, isJson);
         const body = isJson
           ? Buffer.from(otlp.responseToJson(signal, answer))
           : Buffer.from(otlp.SERVICES[signal].methods.export.responseType.encode(answer).finish());
@@ -50,7 +50,7 @@ const typeOf = ({ headers }: IncomingMessage): string =>
   (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase();
 
 async function exported(
-  door: CallerDoor,
+  localServer: LocalServer,
   signal: otlp.Signal,
   request: IncomingMessage,
   isJson: boolean,
@@ -59,7 +59,7 @@ async function exported(
   if (method !== 'POST' || url.replace(/\?.*/s, '') !== `/v1/${signal}`) {
     throw new BarnabasError('RESOURCE_NOT_FOUND', `only POST /v1/${signal} is served here`);
   }
-  const { channel, connector } = await door.admit(request, CLIENT_ID);
+  const { channel, connector } = await localServer.admit(request, CLIENT_ID);
   try {
     if (!isJson && typeOf(request) !== PROTOBUF) {
       throw new BarnabasError('INVALID_REQUEST', `the content-type must be ${PROTOBUF} or ${JSON_TYPE}`);

@@ -8,7 +8,7 @@ import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@bar
 import { BarnabasError, errorToProto, otlp, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
-import { CallerDoor } from '@barnabas/edge/door';
+import { LocalServer } from '@barnabas/edge/local-server';
 import { otlpServices } from './otlp-service.js';
 import type { OtlpSettings } from './otlp-service.js';
 import { otlpSites } from './otlp-sites.js';
@@ -32,7 +32,7 @@ const written: string[][] = [];
 const topics = new Set<string>();
 /** Why a record with these texts is not written. */
 let refuse: (texts: readonly string[]) => BarnabasError | undefined;
-let door: CallerDoor;
+let localServer: LocalServer;
 
 const textsOf = ({ value }: v1.Record): string[] => {
   const { resourceLogs = [] } = JSON.parse(value?.toString() ?? '') as Partial<Data>;
@@ -65,8 +65,11 @@ beforeEach(() => {
   const handlers = { produce } as unknown as Handlers<v1.LogServiceDefinition>;
   const methods = { produce: v1.LogServiceDefinition.methods.produce };
   const log: ServiceRegistration = service({ ...v1.LogServiceDefinition, methods } as never, handlers as never);
-  const services = [log, ...otlpServices({ settings: SETTINGS, clock: systemClock, door: () => door, onFault })];
-  door = new CallerDoor({ secure: (own) => own }, services, {
+  const services = [
+    log,
+    ...otlpServices({ settings: SETTINGS, clock: systemClock, localServer: () => localServer, onFault }),
+  ];
+  localServer = new LocalServer({ secure: (own) => own }, services, {
     clock: systemClock,
     timers: systemTimers,
     random: systemRandom,
@@ -74,7 +77,7 @@ beforeEach(() => {
     metrics: new PrometheusMetrics({ processMetrics: false }),
   });
 });
-afterEach(() => door.close());
+afterEach(() => localServer.close());
 
 const logsOf = (...texts: readonly string[]) => ({
   resourceLogs: [{ scopeLogs: [{ logRecords: texts.map((stringValue) => ({ body: { stringValue } })) }] }],
@@ -83,7 +86,7 @@ const requestOf = (...texts: readonly string[]) => otlp.requestFromJson('logs', 
 
 describe('an export', () => {
   const send = async (request: otlp.ExportRequest) => {
-    const { channel, connector } = await door.admit({ headers: {}, socket: {} }, '');
+    const { channel, connector } = await localServer.admit({ headers: {}, socket: {} }, '');
     return channel
       .client(otlp.LogsServiceDefinition)
       .export(request)
@@ -133,7 +136,7 @@ describe('an export', () => {
 describe('over HTTP', () => {
   let server: Server;
   beforeEach(async () => {
-    const sites = otlpSites({ door, hosts: [], signals: ['logs'] });
+    const sites = otlpSites({ localServer, hosts: [], signals: ['logs'] });
     server = createServer((request, response) => void sites[0]?.answer(request, response));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   });

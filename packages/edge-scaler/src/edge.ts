@@ -2,7 +2,7 @@
 import type { Edge, EdgeParts } from '@barnabas/edge';
 import { ScalerService } from './scaler-service.js';
 
-export function makeScaler({ environment: { timers }, door, onFault }: EdgeParts): Edge {
-  const scaler = new ScalerService({ timers, door, onFault });
+export function makeScaler({ environment: { timers }, localServer, onFault }: EdgeParts): Edge {
+  const scaler = new ScalerService({ timers, localServer, onFault });
   return { services: [scaler.registration], stop: async () => scaler.stop() };
 }

@@ -9,7 +9,7 @@ import { BarnabasError, keda, toBarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, CallOptions, FaultListener, ResponseStream, ServiceRegistration } from '@barnabas/rpc';
 import type { Timers } from '@barnabas/common';
-import type { CallerDoor } from '@barnabas/edge/door';
+import type { LocalServer } from '@barnabas/edge/local-server';
 import { groupProgress } from './group-progress.js';
 import { LastOffsets, workOf } from './lag.js';
 import type { Work } from './lag.js';
@@ -26,7 +26,7 @@ type Stream = ResponseStream<keda.IsActiveResponse>;
 export interface ScalerParts {
   readonly timers: Timers;
   /** Undefined: the gateway cannot check callers, and refuses all of KEDA's calls. */
-  readonly door: () => CallerDoor | undefined;
+  readonly localServer: () => LocalServer | undefined;
   readonly onFault: FaultListener;
 }
 
@@ -69,10 +69,10 @@ export class ScalerService {
   /** `scaled`: who counts workers by the answer; undefined: it is only asked whether there is work. */
   async #look(metadata: Metadata, context: CallContext, scaled?: string): Promise<Work> {
     const trigger = readTrigger(metadata);
-    const door = this.#parts.door();
-    if (door === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway does not serve KEDA');
+    const localServer = this.#parts.localServer();
+    if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway does not serve KEDA');
     const { principal, address } = context.caller;
-    const { channel, connector } = door.open({ identity: undefined, principal, address, clientId: CLIENT_ID });
+    const { channel, connector } = localServer.open({ identity: undefined, principal, address, clientId: CLIENT_ID });
     const options: CallOptions = { timeoutMs: context.timeoutMs ?? TIMEOUT_MS, signal: context.signal };
     try {
       const partitions = await groupProgress(trigger, channel, options);

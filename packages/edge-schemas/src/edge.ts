@@ -1,6 +1,6 @@
 /** The schema registry as a part of a node. */
 import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
-import { SCHEMAS_TOPIC } from '@barnabas/edge/door';
+import { SCHEMAS_TOPIC } from '@barnabas/edge/local-server';
 import { schemaService, SchemaRegistry } from '@barnabas/schemas/registry';
 import type { SchemasConfig } from './config.js';
 import { schemaRegistrySites } from './schema-registry.js';
@@ -11,7 +11,7 @@ export function makeSchemas(parts: EdgeParts, { config, isLocal }: EdgeSettings<
   const isOverHttp = config['schema.registry.enable'] ?? isLocal;
   return {
     services: [schemaService(registry, onFault)],
-    sites: (door) => (isOverHttp ? schemaRegistrySites({ door, hosts }) : []),
+    sites: (localServer) => (isOverHttp ? schemaRegistrySites({ localServer, hosts }) : []),
     close: () => registry.close(),
   };
 }

@@ -1,7 +1,7 @@
 /**
  * The REST interface of Confluent's Schema Registry, so that serializers of Kafka clients work as they are. Its paths,
  * fields and numbers are Confluent's; what is behind them is SchemaService, called as the caller who is let in by
- * caller-door.ts. Requests that another site makes a browser send are refused (guards.ts).
+ * local-server.ts. Requests that another site makes a browser send are refused (guards.ts).
  *
  * Left out: contexts, associations, GUIDs, and rules of data contracts on the server's side.
  */
@@ -9,11 +9,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, parseJson, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
-import type { CallerDoor } from '@barnabas/edge/door';
+import type { LocalServer } from '@barnabas/edge/local-server';
 import { OriginGuard, Parameters, readBody, send, statusOf, textOf } from '@barnabas/edge/http';
 
 export interface SchemaRegistrySitesOptions {
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
   /** Host names that callers may use, beside IP addresses and localhost. */
   readonly hosts: readonly string[];
 }
@@ -47,13 +47,13 @@ const TYPES = ['AVRO', 'JSON', 'PROTOBUF'] as const;
 const CODES: Readonly<Record<number, number>> = { 400: 400, 401: 40101, 403: 40301, 404: 404, 429: 42901, 503: 50002 };
 
 /** One for each path that the interface has. */
-export function schemaRegistrySites({ door, hosts }: SchemaRegistrySitesOptions): readonly HttpSite[] {
+export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesOptions): readonly HttpSite[] {
   const guard = new OriginGuard(hosts);
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       guard.checkSite(request);
-      const answered = await answerOf(door, request);
+      const answered = await answerOf(localServer, request);
       const text = answered instanceof Text ? answered.text : stringifyJson(answered);
       send(response, 200, CONTENT_TYPE, Buffer.from(text));
     } catch (error) {
@@ -63,7 +63,7 @@ export function schemaRegistrySites({ door, hosts }: SchemaRegistrySitesOptions)
   return ROOTS.map((path) => ({ path, answer }));
 }
 
-async function answerOf(door: CallerDoor, request: IncomingMessage): Promise<unknown> {
+async function answerOf(localServer: LocalServer, request: IncomingMessage): Promise<unknown> {
   const { method = '', url = '' } = request;
   const [path = '', query = ''] = url.split('?');
   const parts = path.replace(/\/$/, '').split('/');
@@ -76,7 +76,7 @@ async function answerOf(door: CallerDoor, request: IncomingMessage): Promise<unk
   }
   const [, pattern, answer] = route;
   const names = pattern.split('/').flatMap((part, at) => (part === '*' ? [decoded(parts[at] ?? '')] : []));
-  const { channel, connector } = await door.admit(request, CLIENT_ID);
+  const { channel, connector } = await localServer.admit(request, CLIENT_ID);
   try {
     return await answer({
       schemas: channel.client(v1.SchemaServiceDefinition),

@@ -1,7 +1,7 @@
 /** SQL as a part of a node: over gRPC, and at postgres.listener. */
 import type { Edge, EdgeParts, EdgePort, EdgeSettings } from '@barnabas/edge';
-import { accessOf, SQL_TOPIC } from '@barnabas/edge/door';
-import type { CallerAccess, CallerDoor, PortAccess } from '@barnabas/edge/door';
+import { accessOf, SQL_TOPIC } from '@barnabas/edge/local-server';
+import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/edge/local-server';
 import type { SqlConfig } from './config.js';
 import type { PostgresListener } from './postgres/postgres-listener.js';
 import { SqlSite } from './sql-service.js';
@@ -37,9 +37,9 @@ class SqlEdge implements Edge {
     this.#access = listener === null ? {} : parts.accessAt(listener);
   }
 
-  async start(door: CallerDoor, callers: CallerAccess): Promise<void> {
+  async start(localServer: LocalServer, callers: CallerAccess): Promise<void> {
     const { environment, services } = this.parts;
-    this.#sql.start(door, callers, services());
+    this.#sql.start(localServer, callers, services());
     const listener = this.settings.config['postgres.listener'];
     if (listener === null) return;
     // Most gateways do without it.

@@ -13,8 +13,8 @@ import { service } from '@barnabas/rpc';
 import type { CallContext, Environment, FaultListener, ResponseStream, ServiceRegistration } from '@barnabas/rpc';
 import type * as sqlModule from '@barnabas/sql';
 import type { Answer, Caller, SqlEngine } from '@barnabas/sql';
-import { CallerDoor, DOOR_ADDRESS, SQL_TOPIC } from '@barnabas/edge/door';
-import type { CallerAccess } from '@barnabas/edge/door';
+import { LocalServer, LOCAL_ADDRESS, SQL_TOPIC } from '@barnabas/edge/local-server';
+import type { CallerAccess } from '@barnabas/edge/local-server';
 
 export interface SqlServiceParts {
   readonly isEnabled: boolean;
@@ -40,7 +40,7 @@ interface Running {
   readonly engine: SqlEngine;
   readonly module: SqlModule;
   readonly client: BarnabasClient;
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
 }
 
 /** SQL for one caller. */
@@ -54,7 +54,7 @@ export interface SqlSession {
 }
 
 interface Surroundings {
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
   readonly access: CallerAccess;
   readonly services: readonly ServiceRegistration[];
 }
@@ -78,10 +78,10 @@ export class SqlSite {
   }
 
   /** `services` are those of the gateway: kept queries use them without access rules, as a part of the node. */
-  start(door: CallerDoor, access: CallerAccess, services: readonly ServiceRegistration[]): void {
+  start(localServer: LocalServer, access: CallerAccess, services: readonly ServiceRegistration[]): void {
     const { isEnabled, router } = this.#parts;
     if (!isEnabled) return;
-    const around = { door, access, services };
+    const around = { localServer, access, services };
     this.#around = around;
     const look = (): void => {
       if (router.view.topic(SQL_TOPIC) === undefined) return;
@@ -96,14 +96,14 @@ export class SqlSite {
   #run({ services }: Surroundings): Promise<Running> {
     this.#running ??= import('@barnabas/sql').then((module) => {
       const { environment, maxQueryBytes, stateDirectory, router, makeTopic } = this.#parts;
-      const door = new CallerDoor({ secure: (all) => all }, services, environment);
-      const { connector } = door.open({
+      const localServer = new LocalServer({ secure: (all) => all }, services, environment);
+      const { connector } = localServer.open({
         identity: undefined,
         principal: PRINCIPAL,
         address: '127.0.0.1',
         clientId: CLIENT_ID,
       });
-      const clientOptions = { bootstrap: DOOR_ADDRESS, route: 'bootstrap' as const, connector, environment };
+      const clientOptions = { bootstrap: LOCAL_ADDRESS, route: 'bootstrap' as const, connector, environment };
       const client = new BarnabasClient(clientOptions);
       const engine = new module.SqlEngine({
         router,
@@ -120,7 +120,7 @@ export class SqlSite {
         logger: environment.logger.child({ part: 'sql' }),
       });
       engine.start();
-      return { engine, module, client, door };
+      return { engine, module, client, localServer };
     });
     return this.#running;
   }
@@ -155,17 +155,17 @@ export class SqlSite {
   }
 
   /** For statements of one caller, which reads and writes with its own rights and quotas. To be closed by who opens it. */
-  async open(who: Parameters<CallerDoor['open']>[0], known?: CallContext['caller']): Promise<SqlSession> {
+  async open(who: Parameters<LocalServer['open']>[0], known?: CallContext['caller']): Promise<SqlSession> {
     const around = this.#around;
     if (around === undefined) {
       throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway runs no SQL: ask one that has sql.enable=true');
     }
     const { engine, module } = await this.#run(around);
-    const { door, access } = around;
-    const { channel, connector } = door.open(who);
+    const { localServer, access } = around;
+    const { channel, connector } = localServer.open(who);
     const { clock, timers, random } = this.#parts.environment;
     const client = new BarnabasClient({
-      bootstrap: DOOR_ADDRESS,
+      bootstrap: LOCAL_ADDRESS,
       route: 'bootstrap',
       connector,
       environment: { clock, timers, random },
@@ -199,7 +199,7 @@ export class SqlSite {
     const running = await this.#running;
     await running?.engine.close(graceMs);
     await running?.client.close(0);
-    running?.door.close();
+    running?.localServer.close();
     await rm(this.#temporary, { recursive: true, force: true });
   }
 }

@@ -11,7 +11,7 @@ import type { ClusterRouter } from '@barnabas/client';
 import type { Address, NamedAddress } from '@barnabas/common/config';
 import type { HttpSite } from '@barnabas/common/node';
 import type { MetadataPublisher } from '@barnabas/metadata';
-import type { CallerAccess, CallerDoor, PortAccess } from '@barnabas/metadata/service';
+import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/metadata/service';
 import type { Environment, FaultListener, ServiceRegistration } from '@barnabas/rpc';
 
 /** What a node gives to each. */
@@ -20,7 +20,7 @@ export interface EdgeParts {
   readonly environment: Environment;
   readonly router: ClusterRouter;
   /** To call the node's services as a caller does. Undefined where the node cannot tell who calls. */
-  readonly door: () => CallerDoor | undefined;
+  readonly localServer: () => LocalServer | undefined;
   readonly callers: CallerAccess | undefined;
   /** How clients are treated at a port of the edge's own. Throws a ConfigError where its protocol has no login for them. */
   readonly accessAt: (listener: NamedAddress) => Partial<PortAccess>;
@@ -43,9 +43,9 @@ export interface Edge {
   /** A port of its own, once it serves there. */
   readonly port?: EdgePort | undefined;
   /** Over HTTP. Called once, and only where the node can tell who calls; so is start(). */
-  sites?(door: CallerDoor): readonly HttpSite[];
+  sites?(localServer: LocalServer): readonly HttpSite[];
   /** The cluster is known. A rejection keeps the node from its start. */
-  start?(door: CallerDoor, callers: CallerAccess): Promise<void>;
+  start?(localServer: LocalServer, callers: CallerAccess): Promise<void>;
   /** Takes nothing more, and ends what goes on. */
   stop?(graceMs: number): Promise<void>;
   /** The log has answered all that it took in. */

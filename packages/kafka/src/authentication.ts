@@ -11,7 +11,7 @@ import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { Channel, Identity, PeerFacts, SaslExchange } from '@barnabas/rpc';
-import type { Admitted, CallerDoor, PortAccess } from '@barnabas/metadata/service';
+import type { Admitted, LocalServer, PortAccess } from '@barnabas/metadata/service';
 import { DONE, told } from './answering.js';
 import { API, numbered } from './apis.js';
 import type { Header } from './apis.js';
@@ -28,8 +28,8 @@ export interface KafkaAdmitted extends Pick<Admitted, 'principal' | 'channel' | 
 }
 
 export interface AuthenticationParts {
-  readonly door: CallerDoor;
-  readonly ownDoor?: CallerDoor | undefined;
+  readonly localServer: LocalServer;
+  readonly ownServer?: LocalServer | undefined;
   readonly access: PortAccess;
   readonly peer: PeerFacts;
   readonly timers: Timers;
@@ -166,9 +166,9 @@ export class KafkaAuthentication {
   }
 
   #open(who: Pick<Admitted, 'identity' | 'principal'>, clientId: string): KafkaAdmitted {
-    const { door, ownDoor, peer } = this.parts;
+    const { localServer, ownServer, peer } = this.parts;
     const caller = { ...who, address: peer.address, clientId: clientId === '' ? 'kafka' : clientId };
-    const [all, own] = [door.open(caller), ownDoor?.open(caller)];
+    const [all, own] = [localServer.open(caller), ownServer?.open(caller)];
     return {
       principal: who.principal,
       channel: all.channel,

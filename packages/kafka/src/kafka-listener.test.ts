@@ -7,7 +7,7 @@ import type { Logger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import { plainLogin } from '@barnabas/rpc';
-import { CallerDoor } from '@barnabas/metadata/service';
+import { LocalServer } from '@barnabas/metadata/service';
 import { API } from './apis.js';
 import type { PortAccess } from '@barnabas/metadata/service';
 import { KafkaListener } from './kafka-listener.js';
@@ -50,8 +50,11 @@ async function listen(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1'
     },
   });
   await listener.listen();
-  const door = new CallerDoor({ secure: (services) => services }, [], environment);
-  listener.serve({ door, metadata: { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 } });
+  const localServer = new LocalServer({ secure: (services) => services }, [], environment);
+  listener.serve({
+    localServer,
+    metadata: { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 },
+  });
 }
 
 afterEach(() => {
@@ -105,7 +108,7 @@ class Client {
     return [code, version === 0 ? -1 : answer.int64()];
   }
 
-  /** A request that needs a caller, and no service behind the door. */
+  /** A request that needs a caller, and no service to answer it. */
   async isServed(): Promise<boolean> {
     return (await this.ask({ key: API.findCoordinator.key, version: 0 }, (body) => body.string('group'))) !== 'closed';
   }

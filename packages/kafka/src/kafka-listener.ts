@@ -10,7 +10,7 @@ import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
 import { ConnectionServer } from '@barnabas/rpc';
 import type { Environment, PeerFacts } from '@barnabas/rpc';
-import type { CallerDoor, PortAccess } from '@barnabas/metadata/service';
+import type { LocalServer, PortAccess } from '@barnabas/metadata/service';
 import { Frames, writeFrame } from './frames.js';
 import { GroupMembers } from './group-members.js';
 import { KafkaConnection } from './kafka-connection.js';
@@ -34,9 +34,9 @@ export interface KafkaListenerOptions {
 /** What a node answers its clients with. */
 export interface KafkaServices {
   /** To services that serve all of the cluster. */
-  readonly door: CallerDoor;
+  readonly localServer: LocalServer;
   /** To the services of this process's broker, where it has one. */
-  readonly ownDoor?: CallerDoor | undefined;
+  readonly ownServer?: LocalServer | undefined;
   readonly metadata: KafkaMetadata;
 }
 
@@ -136,15 +136,15 @@ export class KafkaListener {
     });
   }
 
-  #serve(socket: Socket, peer: PeerFacts, { door, ownDoor, metadata }: KafkaServices): void {
+  #serve(socket: Socket, peer: PeerFacts, { localServer, ownServer, metadata }: KafkaServices): void {
     const { access, maxRequestBytes, environment } = this.options;
     const { clock, timers, logger } = environment;
     const { address } = peer;
     const members = { members: this.#members, shareMembers: this.#shareMembers };
     const shared = { ...members, transactions: this.#transactions, open: this.#open };
     const connection = new KafkaConnection({
-      door,
-      ownDoor,
+      localServer,
+      ownServer,
       access,
       peer,
       clock,

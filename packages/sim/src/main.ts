@@ -35,7 +35,7 @@ function program(): Command {
     scenario.plants.map(({ name, says }) => `  ${scenario.name}  ${name.padEnd(28)} ${says}`),
   );
   return new Command('sim')
-    .description('Runs whole systems in virtual time, seeded, under misfortune, with checks after every event.')
+    .description('Runs whole systems in virtual time, seeded, under faults, with checks after every event.')
     .option('--seed <S>', 'the first seed', wholeNumber, 1)
     .option('--seeds <N>', 'how many seeds (1000; 1 if --seed alone is given)', wholeNumber)
     .option(

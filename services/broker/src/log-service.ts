@@ -3,7 +3,7 @@ import type { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { produceOnce } from '@barnabas/log-service';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { LogReaders, LogReads, ProduceDoor } from '@barnabas/log-service';
+import type { LogReaders, LogReads, ProduceHandler } from '@barnabas/log-service';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { deleteRecords } from './handlers/delete-records.js';
@@ -15,7 +15,7 @@ import type { BrokerMetrics, TimedRequest } from './runtime/metrics.js';
 
 /** Everything the calls need; there is none before the broker has opened its logs, nor once it stops. */
 export interface Serving {
-  readonly produce: ProduceDoor;
+  readonly produce: ProduceHandler;
   readonly reads: LogReads;
   readonly deletion: DeletionAccess;
   readonly metrics: BrokerMetrics;

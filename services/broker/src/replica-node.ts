@@ -5,7 +5,7 @@
 import type { ClusterRouter } from '@barnabas/client';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
-import { ProduceDoor, WriteBudget } from '@barnabas/log-service';
+import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
 import { STORAGE_VERSION, VALUE_FILES_STORAGE_VERSION } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
@@ -434,7 +434,7 @@ export class ReplicaNode {
     const lookup = this.#lookup;
     const schemas = registry && new SchemaGate({ registry, onFault });
     return {
-      produce: new ProduceDoor({
+      produce: new ProduceHandler({
         clock,
         timers,
         metrics,

@@ -17,7 +17,7 @@ import type { Edge, EdgeParts, EdgePort, MakeEdge } from '@barnabas/edge';
 import type { MetadataSource } from '@barnabas/metadata';
 import { ControllerClient, ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
 import {
-  CallerDoor,
+  LocalServer,
   adminForwarder,
   createMetadataService,
   delegationTokens,
@@ -26,7 +26,7 @@ import {
   telemetry,
 } from '@barnabas/metadata/service';
 import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/metadata/service';
-import { ProduceDoor, WriteBudget } from '@barnabas/log-service';
+import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
@@ -104,13 +104,13 @@ class GatewayRole implements Gateway {
   readonly #routing: NodeRouting;
   readonly #forwarder: BatchForwarder;
   readonly #records: RecordQueues;
-  readonly #produce: ProduceDoor;
+  readonly #produce: ProduceHandler;
   readonly #logService: GatewayLogService;
   readonly #subscribe: SubscribeService;
   readonly #transact: TransactService;
   readonly #shares: RoutedShares;
   readonly #edges: readonly Edge[];
-  readonly #door: CallerDoor | undefined;
+  readonly #localServer: LocalServer | undefined;
   #http: HttpServer | undefined;
   #notReady: string | undefined = 'starting';
   #stopping: Promise<void> | undefined;
@@ -168,7 +168,7 @@ class GatewayRole implements Gateway {
       messageMaxBytes: config['message.max.bytes'],
     });
     const metrics = new GatewayMetrics(environment.metrics);
-    this.#produce = new ProduceDoor({
+    this.#produce = new ProduceHandler({
       port: leaderWriters({ router, view, forwarder: this.#forwarder, records: this.#records, clock }),
       limits: {
         maxRequestBytes: config['socket.request.max.bytes'],
@@ -219,7 +219,7 @@ class GatewayRole implements Gateway {
       callers,
       accessAt: options.accessAt ?? (() => ({})),
       hosts: [config['http.host'], ...config['console.allowed.hosts']],
-      door: () => this.#door,
+      localServer: () => this.#localServer,
       services: () => this.services,
       follow: (publisher) => this.#follower.addPublisher(publisher),
       makeTopic: (name) => makeSharedTopic(name, { source: this.#follower, controller }),
@@ -247,7 +247,7 @@ class GatewayRole implements Gateway {
       telemetry({ source: this.#follower, clock, metrics: environment.metrics }),
       historyService({ source: this.#follower, connector, interBrokerListener }),
     ];
-    this.#door = callers && new CallerDoor(callers, this.services, environment);
+    this.#localServer = callers && new LocalServer(callers, this.services, environment);
   }
 
   get failed(): Promise<never> {
@@ -259,7 +259,9 @@ class GatewayRole implements Gateway {
   }
 
   get hasPages(): boolean {
-    return this.#http !== undefined && this.#door !== undefined && this.#edges.some(({ isFront }) => isFront === true);
+    return (
+      this.#http !== undefined && this.#localServer !== undefined && this.#edges.some(({ isFront }) => isFront === true)
+    );
   }
 
   get edgePorts(): readonly EdgePort[] {
@@ -280,7 +282,7 @@ class GatewayRole implements Gateway {
     if (this.#stopping !== undefined) throw stopping();
     const callers = this.#options.callers ?? this.#options.console;
     for (const edge of this.#edges) {
-      if (this.#door !== undefined && callers !== undefined) await edge.start?.(this.#door, callers);
+      if (this.#localServer !== undefined && callers !== undefined) await edge.start?.(this.#localServer, callers);
       if (this.#stopping !== undefined) throw stopping();
     }
     this.#notReady = undefined;
@@ -292,8 +294,8 @@ class GatewayRole implements Gateway {
   async #serveHttp(): Promise<HttpServer> {
     const { config, metricsPage, httpTls: tls } = this.#options;
     const { 'http.host': host, 'http.port': port } = config;
-    const door = this.#door;
-    const served = this.#edges.map((edge) => ({ edge, sites: (door && edge.sites?.(door)) ?? [] }));
+    const localServer = this.#localServer;
+    const served = this.#edges.map((edge) => ({ edge, sites: (localServer && edge.sites?.(localServer)) ?? [] }));
     const site = served.find(({ edge }) => edge.isFront)?.sites[0];
     const moreSites = served.flatMap(({ sites }) => sites).filter((one) => one !== site);
     try {
@@ -323,7 +325,7 @@ class GatewayRole implements Gateway {
   async #stop(graceMs: number): Promise<void> {
     this.#notReady = 'stopping';
     await this.#ofEdges((edge) => edge.stop?.(graceMs));
-    this.#door?.close();
+    this.#localServer?.close();
     this.#subscribe.stop(stopping());
     this.#transact.stop(stopping());
     this.#shares.stop(stopping());

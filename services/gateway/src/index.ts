@@ -1,4 +1,4 @@
-/** The gateway: the front door for clients in any language. See gateway.ts. */
+/** The gateway: the entry point for clients in any language. See gateway.ts. */
 export { gatewayConfig } from './config.js';
 export type { GatewayConfig } from './config.js';
 export type { CallerAccess, CallerAccess as ConsoleAccess } from '@barnabas/metadata/service';

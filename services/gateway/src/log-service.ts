@@ -1,6 +1,6 @@
-/** barnabas.v1.LogService as a gateway serves it: the shared front door, over the leaders that its router knows. */
+/** barnabas.v1.LogService as a gateway serves it: the shared handlers, over the leaders that its router knows. */
 import { LogReaders, produceOnce } from '@barnabas/log-service';
-import type { ProduceDoor } from '@barnabas/log-service';
+import type { ProduceHandler } from '@barnabas/log-service';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -13,7 +13,7 @@ import { readKey } from './handlers/read-key.js';
 import type { GatewayMetrics } from './metrics.js';
 
 export interface LogServiceParts {
-  readonly produce: ProduceDoor;
+  readonly produce: ProduceHandler;
   readonly fetch: Omit<RoutedLogParts, 'onFault'>;
   readonly metrics: GatewayMetrics;
   readonly onFault: FaultListener;
@@ -24,7 +24,7 @@ const CREATION_MS = 30_000;
 
 export class GatewayLogService {
   readonly registration: ServiceRegistration;
-  readonly #produce: ProduceDoor;
+  readonly #produce: ProduceHandler;
   readonly #readers: LogReaders;
 
   constructor({ produce, fetch, metrics, onFault }: LogServiceParts) {

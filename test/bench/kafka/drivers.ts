@@ -77,7 +77,7 @@ async function inBatches(send: Send, plan: ProducePlan): Promise<void> {
   const { topic, values, records, warmUp, warm, batchBytes } = plan;
   const perBatch = Math.max(1, Math.floor(batchBytes / ((values[0]?.length ?? 0) + 10)));
   let next = 0;
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     while (next < records) {
       const from = next;
       const count = Math.min(perBatch, records - from);
@@ -89,7 +89,7 @@ async function inBatches(send: Send, plan: ProducePlan): Promise<void> {
       );
     }
   };
-  await Promise.all(Array.from({ length: IN_FLIGHT }, lane));
+  await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
 }
 
 /** A record goes at once; those that come while IN_FLIGHT requests are on their way share the next one. */

@@ -14,7 +14,7 @@ import type { Gateway, GatewayConfig } from '@barnabas/gateway';
 import { KafkaListener, knownMetadata } from '@barnabas/kafka';
 import { KAFKA_ENDPOINT } from '@barnabas/metadata';
 import type { MetadataSource } from '@barnabas/metadata';
-import { accessOf, CallerDoor } from '@barnabas/metadata/service';
+import { accessOf, LocalServer } from '@barnabas/metadata/service';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { Environment, Role } from '@barnabas/rpc';
 import type { NodeConfig } from './node-config.js';
@@ -37,7 +37,7 @@ interface Endpoint {
 export class KafkaPort {
   #listener: KafkaListener | undefined;
   #inner: Gateway | undefined;
-  readonly #doors: CallerDoor[] = [];
+  readonly #localServers: LocalServer[] = [];
   readonly #gateway: GatewayConfig;
 
   private constructor(private readonly parts: KafkaPortParts) {
@@ -101,10 +101,10 @@ export class KafkaPort {
     }
     const callers = security.callerAccess(this.#others);
     const own = broker && { id: config.nodeId, rack: config.broker?.['broker.rack'] ?? '' };
-    const door = new CallerDoor(callers, gateway.services, environment);
-    const ownDoor = broker && new CallerDoor(callers, broker.services, environment, { givesMessages: true });
-    this.#doors.push(door, ...(ownDoor === undefined ? [] : [ownDoor]));
-    this.#listener.serve({ door, ownDoor, metadata: knownMetadata(source, own) });
+    const localServer = new LocalServer(callers, gateway.services, environment);
+    const ownServer = broker && new LocalServer(callers, broker.services, environment, { givesMessages: true });
+    this.#localServers.push(localServer, ...(ownServer === undefined ? [] : [ownServer]));
+    this.#listener.serve({ localServer, ownServer, metadata: knownMetadata(source, own) });
   }
 
   /** After `serve`: rejects with a fault of the gateway that opens no port. Never resolves. */
@@ -114,7 +114,7 @@ export class KafkaPort {
 
   async close(graceMs: number): Promise<void> {
     this.#listener?.close();
-    for (const door of this.#doors) door.close();
+    for (const localServer of this.#localServers) localServer.close();
     await this.#inner?.stop(graceMs);
   }
 

@@ -18,7 +18,7 @@ import {
   makeScramCredential,
 } from '@barnabas/rpc';
 import { KafkaListener } from '@barnabas/kafka';
-import { CallerDoor } from '@barnabas/metadata/service';
+import { LocalServer } from '@barnabas/metadata/service';
 import { Kafka, logLevel } from 'kafkajs';
 import type { KafkaConfig } from 'kafkajs';
 import { freePorts } from './free-ports.js';
@@ -171,7 +171,7 @@ test('certificates are renewed under connections, and say who a client is', asyn
   });
   await listener.listen();
   listener.serve({
-    door: new CallerDoor({ secure: (services) => services }, gateway.services, environment),
+    localServer: new LocalServer({ secure: (services) => services }, gateway.services, environment),
     metadata: { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 },
   });
   const { key, certificate: cert } = certify('ann');

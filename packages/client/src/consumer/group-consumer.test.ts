@@ -511,7 +511,7 @@ describe('a partition whose beginning cannot be found out', () => {
   });
 });
 
-describe('at the door', () => {
+describe('checks of options', () => {
   test('a group without a position and without a reset is told', async () => {
     start();
     append(0, 3);

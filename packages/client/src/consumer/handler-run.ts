@@ -3,7 +3,7 @@
  * over what is done: the low watermark of each partition.
  *
  * Invariants:
- *   HR1  at most `concurrency` handlers run; of one lane at most one
+ *   HR1  at most `concurrency` handlers run; of one queue at most one
  *   HR2  a batch is taken of a partition only when little of it waits, so that memory stays bounded and no
  *        slow partition keeps the others waiting
  *   HR3  nothing of a partition is begun after it was revoked or lost
@@ -18,7 +18,7 @@ import { unreadable } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
 import type { AssignedBatch } from './hand-out.js';
 import { PartitionWork, WHOLE_PARTITION } from './partition-work.js';
-import type { Lane } from './partition-work.js';
+import type { Queue } from './partition-work.js';
 import type { Activity } from './poll-clock.js';
 import type { Reading } from './reading.js';
 import type { ResolvedRunOptions } from './run-options.js';
@@ -38,9 +38,9 @@ const YIELD_AFTER = 1_000;
 export class HandlerRun {
   readonly #parts: HandlerRunParts;
   readonly #works = new Map<AssignedPartition, PartitionWork>();
-  #ready: Lane[] = [];
+  #ready: Queue[] = [];
   /** Of partitions that are paused. */
-  #held: Lane[] = [];
+  #held: Queue[] = [];
   /** What runs, by ids in the order in which it began, and whose it is. */
   readonly #running = new Map<number, AssignedPartition>();
   #ids = 0;
@@ -138,7 +138,7 @@ export class HandlerRun {
       for (const record of recordsOf(assigned, batch)) {
         const { topic, partition } = assigned;
         const whole: ConsumerRecord = { topic, partition, ...record };
-        this.#push(work.add(at, this.#laneName(record), () => eachRecord(whole, { signal: assigned.signal })));
+        this.#push(work.add(at, this.#queueName(record), () => eachRecord(whole, { signal: assigned.signal })));
         at = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
     }
@@ -154,35 +154,35 @@ export class HandlerRun {
     return work;
   }
 
-  #laneName({ key }: BatchRecord): string | undefined {
+  #queueName({ key }: BatchRecord): string | undefined {
     if (this.#parts.options.orderBy === 'partition') return WHOLE_PARTITION;
     return key === null ? undefined : `=${key.toString('latin1')}`;
   }
 
-  /** A lane that has just got its first thing to do waits for its turn. */
-  #push(lane: Lane): void {
-    if (!lane.isRunning && lane.tasks.length === 1) this.#ready.push(lane);
+  /** A queue that has just got its first thing to do waits for its turn. */
+  #push(queue: Queue): void {
+    if (!queue.isRunning && queue.tasks.length === 1) this.#ready.push(queue);
   }
 
   #begin(): void {
     const { concurrency } = this.#parts.options;
     const held = this.#held;
     this.#held = [];
-    for (const lane of held) (lane.work.assigned.isPaused ? this.#held : this.#ready).push(lane);
+    for (const queue of held) (queue.work.assigned.isPaused ? this.#held : this.#ready).push(queue);
     while (this.#ready.length > 0 && this.#running.size < concurrency && this.#sinceYield < YIELD_AFTER) {
-      const lane = this.#ready.shift() as Lane;
-      if (lane.work.isStale || this.#isOver) continue;
-      if (lane.work.assigned.isPaused) {
-        this.#held.push(lane);
+      const queue = this.#ready.shift() as Queue;
+      if (queue.work.isStale || this.#isOver) continue;
+      if (queue.work.assigned.isPaused) {
+        this.#held.push(queue);
         continue;
       }
-      void this.#handle(lane);
+      void this.#handle(queue);
     }
   }
 
-  async #handle(lane: Lane): Promise<void> {
-    const { work } = lane;
-    const task = work.begin(lane);
+  async #handle(queue: Queue): Promise<void> {
+    const { work } = queue;
+    const task = work.begin(queue);
     if (task === undefined) return;
     const id = ++this.#ids;
     this.#running.set(id, work.assigned);
@@ -199,7 +199,7 @@ export class HandlerRun {
     }
     this.#running.delete(id);
     work.end(task, isDone);
-    if (lane.tasks.length > 0) this.#ready.push(lane);
+    if (queue.tasks.length > 0) this.#ready.push(queue);
     this.#parts.reading.signal();
   }
 

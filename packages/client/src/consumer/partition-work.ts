@@ -1,30 +1,30 @@
 /**
- * What handlers have to do for one partition: lanes, in each of which one thing is handled at a time, and how
- * much of the partition is done. A partition is one lane, or each key is one; records without a key wait for no other.
+ * What handlers have to do for one partition: queues, in each of which one thing is handled at a time, and how
+ * much of the partition is done. A partition is one queue, or each key is one; records without a key wait for no other.
  */
 import type { AssignedPartition, PartitionPosition } from './assigned-partition.js';
 import { OffsetTracker } from './offset-tracker.js';
 import type { Tracked } from './offset-tracker.js';
 
 export interface Task {
-  readonly lane: Lane;
+  readonly queue: Queue;
   readonly tracked: Tracked;
   readonly handle: () => void | Promise<void>;
 }
 
-export interface Lane {
+export interface Queue {
   readonly work: PartitionWork;
   readonly name: string;
   readonly tasks: Task[];
   isRunning: boolean;
 }
 
-/** The lane of a partition whose records are handled in their order. */
+/** The queue of a partition whose records are handled in their order. */
 export const WHOLE_PARTITION = '';
 
 export class PartitionWork {
   readonly era: number;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #queues = new Map<string, Queue>();
   readonly #tracker = new OffsetTracker();
   #unnamed = 0;
   /** Handed out and not begun. */
@@ -45,39 +45,39 @@ export class PartitionWork {
     return this.#tracker.low;
   }
 
-  /** Adds what begins at `start`; returns its lane. Undefined for a lane of its own. */
-  add(start: PartitionPosition, name: string | undefined, handle: Task['handle']): Lane {
-    const lane = this.#lane(name ?? `#${this.#unnamed++}`);
-    lane.tasks.push({ lane, tracked: this.#tracker.add(start), handle });
+  /** Adds what begins at `start`; returns its queue. Undefined for a queue of its own. */
+  add(start: PartitionPosition, name: string | undefined, handle: Task['handle']): Queue {
+    const queue = this.#queue(name ?? `#${this.#unnamed++}`);
+    queue.tasks.push({ queue, tracked: this.#tracker.add(start), handle });
     this.queued++;
     this.#hold();
-    return lane;
+    return queue;
   }
 
-  /** The next thing of a lane to be begun. */
-  begin(lane: Lane): Task | undefined {
-    const task = lane.tasks.shift();
+  /** The next thing of a queue to be begun. */
+  begin(queue: Queue): Task | undefined {
+    const task = queue.tasks.shift();
     if (task === undefined) return undefined;
     this.queued--;
     this.running++;
-    lane.isRunning = true;
+    queue.isRunning = true;
     this.assigned.begin();
     return task;
   }
 
   /** A thing is over. One that has failed is not done. */
-  end({ lane, tracked }: Task, isDone: boolean): void {
+  end({ queue, tracked }: Task, isDone: boolean): void {
     this.running--;
-    lane.isRunning = false;
-    if (lane.tasks.length === 0) this.#lanes.delete(lane.name);
+    queue.isRunning = false;
+    if (queue.tasks.length === 0) this.#queues.delete(queue.name);
     if (isDone) this.#tracker.finish(tracked);
     this.#hold();
     this.assigned.end();
   }
 
-  #lane(name: string): Lane {
-    const known = this.#lanes.get(name) ?? { work: this, name, tasks: [], isRunning: false };
-    this.#lanes.set(name, known);
+  #queue(name: string): Queue {
+    const known = this.#queues.get(name) ?? { work: this, name, tasks: [], isRunning: false };
+    this.#queues.set(name, known);
     return known;
   }
 

@@ -127,7 +127,7 @@ export const PRODUCER_OPTIONS: OptionTable<Resolved> = {
   interceptors: { kafka: 'interceptor.classes', type: listOfObjects(), default: [] },
 };
 
-/** What a batch may grow to while its partition's lane is full. */
+/** What a batch may grow to while its partition's sender is full. */
 export const extendedBatchSize = ({ batchSize, maxRequestSize }: ResolvedProducerOptions): number =>
   Math.max(batchSize, Math.min(16 * batchSize, maxRequestSize));
 

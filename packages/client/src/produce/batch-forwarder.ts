@@ -1,6 +1,6 @@
 /**
- * Appends finished batches of others: what a gateway does with the batches of its clients. Each lane
- * keeps the order of its own batches; lanes of different clients do not wait for each other.
+ * Appends finished batches of others: what a gateway does with the batches of its clients. Each sender
+ * keeps the order of its own batches; senders of different clients do not wait for each other.
  *
  * A batch without producer id and sequence is sent again only where the first attempt is known not
  * to have been appended. With them it is sent again until its deadline, in order, and what the leader
@@ -12,8 +12,8 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../options/producer-options.js';
 import { LastingRefusals, isFailure, mayHaveBeenAppended, perhapsAppended } from './outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch, WireCondition } from './outbound.js';
-import { PartitionLane } from './partition-lane.js';
-import type { LaneFeed, Verdict } from './partition-lane.js';
+import { PartitionSender } from './partition-sender.js';
+import type { BatchFeed, Verdict } from './partition-sender.js';
 import { ProduceDispatcher } from './produce-dispatcher.js';
 
 export interface BatchForwarderOptions {
@@ -42,11 +42,16 @@ export class BatchForwarder {
   }
 
   /** An ordered way to a partition. Costs little; make one for each client stream, partition and acks. */
-  lane(topic: string, partition: number, acks: v1.Acks): ForwardLane {
-    return new ForwardLane(this.#router, this.dispatcher(acks), topic, partition);
+  forPartition(topic: string, partition: number, acks: v1.Acks): PartitionForwarder {
+    return new PartitionForwarder(this.#router, this.dispatcher(acks), topic, partition);
   }
 
-  /** What sends the requests with these acks, for lanes of other kinds that are to share them. */
+  /** @deprecated Call `forPartition`. */
+  lane(topic: string, partition: number, acks: v1.Acks): PartitionForwarder {
+    return this.forPartition(topic, partition, acks);
+  }
+
+  /** What sends the requests with these acks, for senders of other kinds that are to share them. */
   dispatcher(acks: v1.Acks): ProduceDispatcher {
     const dispatcher = this.#dispatchers.get(acks === v1.Acks.UNSPECIFIED ? v1.Acks.ALL : acks);
     if (dispatcher === undefined) throw new BarnabasError('INVALID_REQUIRED_ACKS', `acks ${acks} is not known`);
@@ -59,20 +64,20 @@ export class BatchForwarder {
   }
 }
 
-export class ForwardLane {
+export class PartitionForwarder {
   readonly #router: ClusterRouter;
   readonly #dispatcher: ProduceDispatcher;
-  readonly #lane: PartitionLane<ForwardedBatch>;
+  readonly #sender: PartitionSender<ForwardedBatch>;
   readonly #feed = new ForwardFeed();
 
   constructor(router: ClusterRouter, dispatcher: ProduceDispatcher, topic: string, partition: number) {
     this.#router = router;
     this.#dispatcher = dispatcher;
-    this.#lane = new PartitionLane(topic, partition, this.#feed, MAX_IN_FLIGHT_WITH_IDEMPOTENCE);
+    this.#sender = new PartitionSender(topic, partition, this.#feed, MAX_IN_FLIGHT_WITH_IDEMPOTENCE);
   }
 
   /**
-   * Appends batches, after all that were given to this lane before. Rejects with what the leader said,
+   * Appends batches, after all that were given to this sender before. Rejects with what the leader said,
    * or with REQUEST_TIMED_OUT after `timeoutMs`. Keeps a view of `batches` until then.
    */
   append(batches: Buffer, timeoutMs: number, condition?: WireCondition, traceparent?: string): Promise<AppendResult> {
@@ -83,7 +88,7 @@ export class ForwardLane {
         else resolve(outcome);
       });
       this.#feed.push(batch);
-      this.#dispatcher.ready(this.#lane, deadlineMs);
+      this.#dispatcher.ready(this.#sender, deadlineMs);
     });
   }
 }
@@ -127,7 +132,7 @@ class ForwardedBatch implements OutboundBatch {
   }
 }
 
-class ForwardFeed implements LaneFeed<ForwardedBatch> {
+class ForwardFeed implements BatchFeed<ForwardedBatch> {
   readonly isBlocked = false;
   readonly #queue: ForwardedBatch[] = [];
   readonly #lastingRefusals = new LastingRefusals();

@@ -15,7 +15,7 @@ export interface AppendResult {
 /** The condition of an append, as the wire has it. */
 export type WireCondition = Pick<v1.ConditionalAppend, 'expectedEndOffset' | 'keys'>;
 
-/** What a lane needs to know of a batch before it takes it. */
+/** What a sender needs to know of a batch before it takes it. */
 export interface BatchSize {
   /** The bytes to send, or an upper bound of them. */
   readonly sizeInBytes: number;
@@ -27,7 +27,7 @@ export interface BatchSize {
 export interface OutboundBatch extends BatchSize {
   /** Records in it: offsets that it takes. */
   readonly recordCount: number;
-  /** Final from the moment the lane got it, but for its producer state between two attempts. */
+  /** Final from the moment the sender got it, but for its producer state between two attempts. */
   readonly bytes: Buffer;
   /** Appended only if this holds; such a batch is an entry of its own. */
   readonly condition?: WireCondition | undefined;
@@ -35,11 +35,11 @@ export interface OutboundBatch extends BatchSize {
   readonly traceparent?: string | undefined;
   /** Monotonic time at which the batch fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
-  /** Times it has been sent. Kept by the lane. */
+  /** Times it has been sent. Kept by the sender. */
   attempts: number;
-  /** Position in its partition's order, unique among what is open; parts of a batch stand at fractions. Kept by the lane. */
+  /** Position in its partition's order, unique among what is open; parts of a batch stand at fractions. Kept by the sender. */
   ordinal: number;
-  /** An attempt ended without a clear answer: it may be in the log. Kept by the lane. */
+  /** An attempt ended without a clear answer: it may be in the log. Kept by the sender. */
   isUncertain: boolean;
   /** The sender has its result. */
   readonly isSettled: boolean;

@@ -1,9 +1,9 @@
 /**
- * Sends the batches of many lanes to the leaders of their partitions: packs what is ready for one
+ * Sends the batches of many senders to the leaders of their partitions: packs what is ready for one
  * node into one request, keeps at most `maxInFlight` requests on their way to each, brings answers
- * back to their lanes, and lets lanes wait out their pauses.
+ * back to their senders, and lets senders wait out their pauses.
  *
- * What a failure means for a batch is the lane's and its feed's business. Runs in passes: whatever
+ * What a failure means for a batch is the sender's and its feed's business. Runs in passes: whatever
  * happens asks for a pass, and one pass at the end of the turn serves all that asked.
  *
  * A leader that has been succeeded and does not answer (it is cut off, or its process stands still) is
@@ -21,7 +21,7 @@ import { waitsOf } from '../cluster/waits.js';
 import { LeaderProduceStream } from './leader-produce-stream.js';
 import { mayHaveBeenAppended } from './outbound.js';
 import type { AppendResult, OutboundBatch } from './outbound.js';
-import type { PartitionLane, RequestRoom } from './partition-lane.js';
+import type { PartitionSender, RequestRoom } from './partition-sender.js';
 
 export interface ProduceDispatcherOptions {
   readonly acks: v1.Acks;
@@ -60,8 +60,8 @@ export class ProduceDispatcher {
   #toldOfDiskMs = Number.NEGATIVE_INFINITY;
   readonly #router: ClusterRouter;
   readonly #options: ProduceDispatcherOptions;
-  /** Lanes with something to send or on its way, the one served longest ago first. */
-  readonly #lanes = new Set<PartitionLane>();
+  /** Senders with something to send or on its way, the one served longest ago first. */
+  readonly #senders = new Set<PartitionSender>();
   readonly #streams = new Map<string, LeaderProduceStream>();
   /** Of nodes that take less than max.request.size at once. */
   readonly #requestBytes = new Map<string, number>();
@@ -85,10 +85,10 @@ export class ProduceDispatcher {
     });
   }
 
-  /** The lane has something to send, which is to be settled by `deadlineMs`. */
-  ready(lane: PartitionLane, deadlineMs: number): void {
+  /** The sender has something to send, which is to be settled by `deadlineMs`. */
+  ready(sender: PartitionSender, deadlineMs: number): void {
     if (this.#isClosed) return;
-    this.#lanes.add(lane);
+    this.#senders.add(sender);
     if (deadlineMs < this.#expiryAtMs) this.#armExpiry(deadlineMs);
     this.#requestPass();
   }
@@ -100,8 +100,8 @@ export class ProduceDispatcher {
     this.#wakeTimer?.cancel();
     this.#expiryTimer?.cancel();
     this.#succeededTimer?.cancel();
-    for (const lane of this.#lanes) lane.abort(error);
-    this.#lanes.clear();
+    for (const sender of this.#senders) sender.abort(error);
+    this.#senders.clear();
     for (const stream of this.#streams.values()) {
       if (stream.inFlight === 0) stream.end();
       else stream.cancel();
@@ -110,7 +110,7 @@ export class ProduceDispatcher {
   }
 
   #requestPass(): void {
-    if (this.#isPassDue || this.#isClosed || this.#lanes.size === 0) return;
+    if (this.#isPassDue || this.#isClosed || this.#senders.size === 0) return;
     this.#isPassDue = true;
     queueMicrotask(() => {
       this.#isPassDue = false;
@@ -121,38 +121,38 @@ export class ProduceDispatcher {
   #pass(): void {
     if (this.#isClosed) return;
     const drafts = new Map<string, Draft>();
-    const served: PartitionLane[] = [];
-    for (const lane of this.#lanes) {
-      if (lane.isIdle) this.#lanes.delete(lane);
-      else if (lane.hasWork && this.#serve(lane, drafts)) served.push(lane);
+    const served: PartitionSender[] = [];
+    for (const sender of this.#senders) {
+      if (sender.isIdle) this.#senders.delete(sender);
+      else if (sender.hasWork && this.#serve(sender, drafts)) served.push(sender);
     }
-    for (const lane of served) {
-      this.#lanes.delete(lane);
-      this.#lanes.add(lane);
+    for (const sender of served) {
+      this.#senders.delete(sender);
+      this.#senders.add(sender);
     }
     for (const draft of drafts.values()) this.#send(draft);
-    // A lane, or all of them, may have more than one request's worth, and the node room for another request.
-    const isLeftOver = served.some((lane) => lane.hasWork) || [...drafts.values()].some(({ isFull }) => isFull);
+    // A sender, or all of them, may have more than one request's worth, and the node room for another request.
+    const isLeftOver = served.some((sender) => sender.hasWork) || [...drafts.values()].some(({ isFull }) => isFull);
     if (isLeftOver) this.#requestPass();
   }
 
-  /** Puts what the lane may send into the request for its leader. Returns whether it did. */
-  #serve(lane: PartitionLane, drafts: Map<string, Draft>): boolean {
-    const endpoint = this.#router.leader(lane.topic, lane.partition);
+  /** Puts what the sender may send into the request for its leader. Returns whether it did. */
+  #serve(sender: PartitionSender, drafts: Map<string, Draft>): boolean {
+    const endpoint = this.#router.leader(sender.topic, sender.partition);
     const nowMs = this.#now();
     if (endpoint === undefined) {
       const { retryBackoffMaxMs } = this.#router.options;
-      const refusal = this.#router.view.refusal?.(lane.topic);
+      const refusal = this.#router.view.refusal?.(sender.topic);
       // Asked again all the time while there is no leader: an older answer may be out of date.
-      if (refusal !== undefined && refusal.atMs >= nowMs - retryBackoffMaxMs) giveUp(lane, refusal.error);
+      if (refusal !== undefined && refusal.atMs >= nowMs - retryBackoffMaxMs) giveUp(sender, refusal.error);
       else {
-        this.#tellOfWaiting(lane, undefined);
+        this.#tellOfWaiting(sender, undefined);
         this.#wakeAt(nowMs + retryBackoffMaxMs);
       }
       return false;
     }
-    if (lane.isPausing(nowMs, leaderName(endpoint))) {
-      this.#wakeAt(lane.notBeforeMs);
+    if (sender.isPausing(nowMs, leaderName(endpoint))) {
+      this.#wakeAt(sender.notBeforeMs);
       return false;
     }
     let draft = drafts.get(endpoint.address);
@@ -164,7 +164,7 @@ export class ProduceDispatcher {
     }
     const before = draft.parts.length;
     draft.leader = endpoint;
-    lane.fill(draft);
+    sender.fill(draft);
     return draft.parts.length > before;
   }
 
@@ -219,7 +219,7 @@ export class ProduceDispatcher {
     for (const part of parts) {
       if (part.isSettled) continue;
       part.isSettled = true;
-      part.lane.unpack(part.batches);
+      part.sender.unpack(part.batches);
     }
   }
 
@@ -227,38 +227,43 @@ export class ProduceDispatcher {
   #settle(part: Part, outcome: AppendResult | BarnabasError): void {
     if (part.isSettled) return;
     part.isSettled = true;
-    const { lane, batches, leader } = part;
+    const { sender, batches, leader } = part;
     if (outcome instanceof BarnabasError) {
-      this.#router.reportRefusal(leader, lane, outcome);
-      this.#refuse(lane, batches, leader, outcome);
+      this.#router.reportRefusal(leader, sender, outcome);
+      this.#refuse(sender, batches, leader, outcome);
       return;
     }
     const waits = waitsOf(this.#router);
-    if (!waits.isQuiet) waits.over(waitName(lane));
+    if (!waits.isQuiet) waits.over(waitName(sender));
     let { baseOffset } = outcome;
     for (const batch of batches) {
-      lane.settle(batch, { ...outcome, baseOffset }, leaderName(leader), 0);
+      sender.settle(batch, { ...outcome, baseOffset }, leaderName(leader), 0);
       if (baseOffset >= 0) baseOffset += batch.recordCount;
     }
   }
 
-  #refuse(lane: PartitionLane, batches: readonly OutboundBatch[], leader: LeaderEndpoint, error: BarnabasError): void {
+  #refuse(
+    sender: PartitionSender,
+    batches: readonly OutboundBatch[],
+    leader: LeaderEndpoint,
+    error: BarnabasError,
+  ): void {
     const isOfOne = !error.retriable || error.action === 'retry-briefly';
     if (batches.length > 1 && isOfOne && !mayHaveBeenAppended(error)) {
-      lane.unpack(batches);
+      sender.unpack(batches);
       return;
     }
     const { options, environment } = this.#router;
     if (error.errorName === 'KAFKA_STORAGE_ERROR') this.#tellOfDisk(error);
-    else if (error.retriable) this.#tellOfWaiting(lane, error);
+    else if (error.retriable) this.#tellOfWaiting(sender, error);
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
-    const pauseUntilMs = this.#now() + backoffMs(policy, lane.failures + 1, environment.random);
-    for (const batch of batches) lane.settle(batch, error, leaderName(leader), pauseUntilMs);
+    const pauseUntilMs = this.#now() + backoffMs(policy, sender.failures + 1, environment.random);
+    for (const batch of batches) sender.settle(batch, error, leaderName(leader), pauseUntilMs);
   }
 
-  #tellOfWaiting(lane: PartitionLane, error: BarnabasError | undefined): void {
-    waitsOf(this.#router).failed(waitName(lane), () => ({
-      message: `records for ${partitionName(lane.topic, lane.partition)} wait to be written`,
+  #tellOfWaiting(sender: PartitionSender, error: BarnabasError | undefined): void {
+    waitsOf(this.#router).failed(waitName(sender), () => ({
+      message: `records for ${partitionName(sender.topic, sender.partition)} wait to be written`,
       error: error?.message ?? 'no leader can be reached',
       action:
         'start the brokers that are missing ("barnabas topics describe --unavailable"); they are sent again until delivery.timeout.ms is over',
@@ -290,9 +295,9 @@ export class ProduceDispatcher {
    * sequence are sent to it unasked: the old leader may have appended them, and they may be in the new
    * one's log. A node that passes requests on follows leaders itself.
    */
-  #isSucceeded({ lane, leader, batches, isSettled }: Part): boolean {
+  #isSucceeded({ sender, leader, batches, isSettled }: Part): boolean {
     if (isSettled || !leader.isDirect || !batches.every(({ isIdempotent }) => isIdempotent)) return false;
-    const now = this.#router.view.topic(lane.topic)?.partitions[lane.partition];
+    const now = this.#router.view.topic(sender.topic)?.partitions[sender.partition];
     return (
       now !== undefined && now.leader >= 0 && now.leader !== leader.brokerId && now.leaderEpoch > leader.leaderEpoch
     );
@@ -332,7 +337,7 @@ export class ProduceDispatcher {
     });
   }
 
-  /** Deadlines are far away and rarely met: one look at all lanes when the nearest falls due. */
+  /** Deadlines are far away and rarely met: one look at all senders when the nearest falls due. */
   #armExpiry(atMs: number): void {
     this.#expiryTimer?.cancel();
     this.#expiryAtMs = atMs;
@@ -340,7 +345,7 @@ export class ProduceDispatcher {
     this.#expiryTimer = this.#router.environment.timers.after(atMs - this.#now(), () => {
       const nowMs = this.#now();
       let next = Number.POSITIVE_INFINITY;
-      for (const lane of this.#lanes) next = Math.min(next, lane.expire(nowMs));
+      for (const sender of this.#senders) next = Math.min(next, sender.expire(nowMs));
       this.#armExpiry(next);
       this.#requestPass();
     });
@@ -351,33 +356,33 @@ export class ProduceDispatcher {
   }
 }
 
-function waitName({ topic, partition }: PartitionLane): string {
+function waitName({ topic, partition }: PartitionSender): string {
   return `records ${partitionName(topic, partition)}`;
 }
 
-/** Fails what the lane would send now, as if its leader had refused it. */
-function giveUp(lane: PartitionLane, error: BarnabasError): void {
+/** Fails what the sender would send now, as if its leader had refused it. */
+function giveUp(sender: PartitionSender, error: BarnabasError): void {
   const batches: OutboundBatch[] = [];
-  lane.fill({ fits: () => true, add: (_lane, batch) => batches.push(batch) });
-  for (const batch of batches) lane.settle(batch, error, '', 0);
+  sender.fill({ fits: () => true, add: (_sender, batch) => batches.push(batch) });
+  for (const batch of batches) sender.settle(batch, error, '', 0);
 }
 
 /** An entry of a request. */
 interface Part {
-  readonly lane: PartitionLane;
+  readonly sender: PartitionSender;
   /** One, or several that have no producer id. */
   readonly batches: OutboundBatch[];
   readonly leader: LeaderEndpoint;
-  /** Its batches have come back to their lane. */
+  /** Its batches have come back to their sender. */
   isSettled: boolean;
 }
 
 /** A request for one node while it is put together. */
 class Draft implements RequestRoom {
   readonly parts: Part[] = [];
-  /** The endpoint of the lane being served. */
+  /** The endpoint of the sender being served. */
   leader: LeaderEndpoint;
-  /** A lane has found no room for its next batch. */
+  /** A sender has found no room for its next batch. */
   isFull = false;
   batches = 0;
   #bytes = 0;
@@ -401,13 +406,13 @@ class Draft implements RequestRoom {
     return fits;
   }
 
-  add(lane: PartitionLane, batch: OutboundBatch): void {
+  add(sender: PartitionSender, batch: OutboundBatch): void {
     this.#bytes += batch.bytes.length;
     this.batches++;
     const last = this.parts.at(-1);
-    const first = last?.lane === lane ? last.batches[0] : undefined;
+    const first = last?.sender === sender ? last.batches[0] : undefined;
     if (last !== undefined && first !== undefined && isPlain(batch) && isPlain(first)) last.batches.push(batch);
-    else this.parts.push({ lane, batches: [batch], leader: this.leader, isSettled: false });
+    else this.parts.push({ sender, batches: [batch], leader: this.leader, isSettled: false });
   }
 }
 
@@ -416,8 +421,8 @@ function isPlain({ isIdempotent, condition }: OutboundBatch): boolean {
   return !isIdempotent && condition === undefined;
 }
 
-function succeeded({ lane, leader }: Part): BarnabasError {
-  const { topic, partition } = lane;
+function succeeded({ sender, leader }: Part): BarnabasError {
+  const { topic, partition } = sender;
   return new BarnabasError(
     'NETWORK_EXCEPTION',
     `broker ${leader.brokerId} leads ${partitionName(topic, partition)} no more and has not answered`,
@@ -430,11 +435,11 @@ function succeeded({ lane, leader }: Part): BarnabasError {
  * epoch 1 and be lost from sight there; B, which led before A and has not heard of it, would call its
  * sequence out of order, and be believed.
  */
-function toEntry({ lane, batches, leader }: Part): v1.ProduceEntry {
+function toEntry({ sender, batches, leader }: Part): v1.ProduceEntry {
   const [only] = batches;
   const isOne = only !== undefined && batches.length === 1;
   const batch = isOne ? only.bytes : Buffer.concat(batches.map(({ bytes }) => bytes));
-  const { topic, partition } = lane;
+  const { topic, partition } = sender;
   const plain = { $case: 'batch', batch } as const;
   const condition = only?.condition;
   const payload: v1.ProduceEntry['payload'] =

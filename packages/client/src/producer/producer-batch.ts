@@ -253,7 +253,7 @@ export class ProducerBatch implements OutboundBatch {
     this.#heldBytes = 0;
   }
 
-  /** A batch that was given up stays in its lane until it comes back: without what it held. */
+  /** A batch that was given up stays in its sender until it comes back: without what it held. */
   #release(): void {
     this.#resolves.length = 0;
     this.#sources.length = 0;

@@ -1,13 +1,13 @@
 /**
  * One partition as a producer sees it: the open batch, full ones that wait, and what to do when its
- * leader refuses one. The lane behind it keeps the order; partition-sequences.ts keeps the numbers.
+ * leader refuses one. The sender behind it keeps the order; partition-sequences.ts keeps the numbers.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, ProducerState } from '@barnabas/protocol';
 import { LastingRefusals, perhapsAppended } from '../produce/outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch } from '../produce/outbound.js';
-import { PartitionLane } from '../produce/partition-lane.js';
-import type { LaneFeed, Verdict } from '../produce/partition-lane.js';
+import { PartitionSender } from '../produce/partition-sender.js';
+import type { BatchFeed, Verdict } from '../produce/partition-sender.js';
 import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../options/producer-options.js';
 import { partitionName } from '../records.js';
 import { PartitionSequences } from './partition-sequences.js';
@@ -47,8 +47,8 @@ const OF_SOME_RECORDS: ReadonlySet<ErrorName> = new Set([...OF_SIZE, 'INVALID_RE
 /** The leader has the batch but no longer knows where. */
 const APPENDED_SOMEWHERE: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
 
-export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements LaneFeed<B> {
-  readonly lane: PartitionLane<B>;
+export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements BatchFeed<B> {
+  readonly sender: PartitionSender<B>;
   /** The batch that takes records now. */
   open: B | undefined;
   readonly #parts: ProducerPartitionParts<B>;
@@ -63,7 +63,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     this.#parts = parts;
     this.#sequences = ids === undefined ? undefined : new PartitionSequences(ids);
     const maxBatches = ids === undefined ? Number.POSITIVE_INFINITY : MAX_IN_FLIGHT_WITH_IDEMPOTENCE;
-    this.lane = new PartitionLane(topic, partition, this, maxBatches);
+    this.sender = new PartitionSender(topic, partition, this, maxBatches);
   }
 
   get partition(): number {
@@ -100,12 +100,12 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
    */
   get mayExtend(): boolean {
     if (this.#sequences === undefined || this.#isSizeRefused) return false;
-    return this.#full.length > 0 || this.lane.isFull;
+    return this.#full.length > 0 || this.sender.isFull;
   }
 
   /** There may be a producer id now. */
   idReady(): void {
-    this.#sequences?.idReady(this.lane.resend);
+    this.#sequences?.idReady(this.sender.resend);
   }
 
   /** Settles everything that has not been sent. */
@@ -171,7 +171,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return (this.#full[0] ?? this.open)?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** What would be sent next if the lane took one now. */
+  /** What would be sent next if the sender took one now. */
   get #due(): B | undefined {
     return this.#full[0] ?? (this.open?.isDue === true ? this.open : undefined);
   }

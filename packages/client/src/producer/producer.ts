@@ -1,6 +1,6 @@
 /**
  * The producer: records in, promises of where they went out. Batching, memory and waiting are the
- * accumulator's; order, retries and leaders are the lanes' and the dispatcher's.
+ * accumulator's; order, retries and leaders are the senders' and the dispatcher's.
  */
 import type { Counter } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';

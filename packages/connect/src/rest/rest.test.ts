@@ -1,4 +1,4 @@
-/** The REST interface's door: certificates, passwords, and what it warns of. */
+/** The REST interface's security: certificates, passwords, and what it warns of. */
 import fs from 'node:fs';
 import { get } from 'node:https';
 import os from 'node:os';

@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Clock, Logger, Timers } from '@barnabas/common';
-import type { PortAccess } from '@barnabas/edge/door';
+import type { PortAccess } from '@barnabas/edge/local-server';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { PeerFacts } from '@barnabas/rpc';
 import type { SqlSession } from '../sql-service.js';

@@ -8,7 +8,7 @@ import type { Timers } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { Identity, PeerFacts, SaslExchange } from '@barnabas/rpc';
-import type { PortAccess } from '@barnabas/edge/door';
+import type { PortAccess } from '@barnabas/edge/local-server';
 import { PostgresError, SQLSTATE } from './errors.js';
 import { Fields, malformed } from './frames.js';
 import type { Inbox } from './inbox.js';

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Timer } from '@barnabas/common';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
-import type { PortAccess } from '@barnabas/edge/door';
+import type { PortAccess } from '@barnabas/edge/local-server';
 import { ConnectionServer } from '@barnabas/rpc';
 import type { Environment, PeerFacts } from '@barnabas/rpc';
 import type { SqlSite } from '../sql-service.js';

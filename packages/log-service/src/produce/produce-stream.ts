@@ -22,7 +22,7 @@ type Stream = MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>;
 /** Why a stream is not read: the client does not take its answers, bytes wait to be written, or the node stops. */
 type Hold = 'answers' | 'bytes' | 'stop';
 
-/** Where requests go; a ProduceDoor. */
+/** Where requests go; a ProduceHandler. */
 export interface Intake {
   now(): number;
   check(request: v1.ProduceRequest): number;

@@ -1,5 +1,5 @@
 /**
- * What the front door writes through. A broker gives it its replicas, a gateway its way to the leaders; the
+ * What the produce handler writes through. A broker gives it its replicas, a gateway its way to the leaders; the
  * gRPC handlers of this package use it, and so may any other protocol.
  */
 import type { BarnabasError, v1 } from '@barnabas/protocol';

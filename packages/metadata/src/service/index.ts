@@ -1,6 +1,6 @@
 export * from './admin-forwarder.js';
-export { CallerDoor, DOOR_ADDRESS } from './caller-door.js';
-export type { Admitted, CallerAccess, HttpCaller } from './caller-door.js';
+export { LocalServer, LOCAL_ADDRESS } from './local-server.js';
+export type { Admitted, CallerAccess, HttpCaller } from './local-server.js';
 export { accessOf } from './port-access.js';
 export type { PortAccess } from './port-access.js';
 export { delegationTokenId, delegationTokens } from './delegation-tokens.js';

@@ -1,11 +1,11 @@
 /**
  * How a port of a node that speaks another protocol than gRPC (Kafka's, PostgreSQL's) is protected: TLS, logins, who may
- * connect. What its clients do then goes through the caller door.
+ * connect. What its clients do then goes through the local server.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, plainLogin } from '@barnabas/rpc';
 import type { ConnectionGate, ListenerTls, PeerFacts, SaslMechanism } from '@barnabas/rpc';
-import type { CallerAccess } from './caller-door.js';
+import type { CallerAccess } from './local-server.js';
 
 export interface PortAccess {
   readonly tls?: ListenerTls | undefined;

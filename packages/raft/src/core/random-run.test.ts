@@ -4,7 +4,7 @@ import type { RandomRunResult } from './test-kit/random-run.js';
 const SEEDS = Number(process.env.RAFT_SEEDS ?? 30);
 const FIRST_SEED = Number(process.env.RAFT_FIRST_SEED ?? 1);
 
-describe('quorums under random misfortune', () => {
+describe('quorums under random faults', () => {
   for (const nodes of [1, 3, 5]) {
     it(`${nodes} nodes keep every promise and make progress when healed`, () => {
       const sum: Record<keyof RandomRunResult, number> = {

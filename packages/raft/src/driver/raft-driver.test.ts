@@ -71,7 +71,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('refuses at the door what it cannot take', async () => {
+  it('refuses on arrival what it cannot take', async () => {
     const quorum = await TestQuorum.started(1, { maxCommandBytes: 10, maxUncommittedBytes: 20 });
     const early = quorum.get(1).node.propose(bytes('x'));
     await expect(early).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });

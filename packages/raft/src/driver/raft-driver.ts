@@ -62,7 +62,7 @@ const OBSERVER_SESSION_TIMEOUTS = 10;
 export class RaftDriver implements RaftNode {
   readonly failed: Promise<never>;
   readonly #fault: Deferred<never>;
-  readonly #lane = new EventQueue();
+  readonly #writeQueue = new EventQueue();
   readonly #proposals = new Proposals();
   readonly #barriers = new Barriers();
   readonly #applier: Applier;
@@ -96,7 +96,7 @@ export class RaftDriver implements RaftNode {
       onFault,
     );
     const onMade = this.#input((mark: SnapshotMark) => core.compact(mark));
-    this.#maker = new SnapshotMaker(storage, this.#lane, config, onMade, onFault);
+    this.#maker = new SnapshotMaker(storage, this.#writeQueue, config, onMade, onFault);
     this.#sender = new SnapshotSender({
       storage,
       timers,
@@ -226,7 +226,7 @@ export class RaftDriver implements RaftNode {
       this.#end();
       this.#announce(undefined);
     }
-    await Promise.all([this.#lane.close(), this.#maker.stop()]);
+    await Promise.all([this.#writeQueue.close(), this.#maker.stop()]);
   }
 
   #append(commands: readonly Uint8Array[], bytes: number): Promise<Committed> {
@@ -399,11 +399,11 @@ export class RaftDriver implements RaftNode {
 
   async #persist(group: PersistGroup): Promise<void> {
     const received = group.snapshot && this.#receiver.take(group.snapshot);
-    await this.#lane.push(() => this.parts.storage.persist(group, received));
+    await this.#writeQueue.push(() => this.parts.storage.persist(group, received));
     if (this.#state !== 'running') return;
     this.#stored(group);
     this.#wake();
-    if (received !== undefined) await this.#lane.push(() => this.parts.storage.removeCompacted());
+    if (received !== undefined) await this.#writeQueue.push(() => this.parts.storage.removeCompacted());
   }
 
   #stored(group: PersistGroup): void {

@@ -1,5 +1,5 @@
 /**
- * Whole nodes under random misfortune: machines die and lose what was not synced, messages get lost,
+ * Whole nodes under random faults: machines die and lose what was not synced, messages get lost,
  * nodes are cut off, snapshots are made and sent; meanwhile voters come and go among five nodes, and the
  * lead is handed over. What was acknowledged is never lost, and all state machines see the same.
  */
@@ -22,10 +22,10 @@ interface Tally {
 const NODES = 5;
 const PATIENCE = { timeoutMs: 5_000 };
 
-/** Counts what succeeds; that it may fail is part of the misfortune. */
+/** Counts what succeeds; that it may fail is part of the test. */
 const count = (call: Promise<unknown>, success: () => void): Promise<void> => call.then(success, () => undefined);
 
-async function misfortune(seed: number, tally: Tally): Promise<void> {
+async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   const dice = new SeededRandom(seed);
   const config = { snapshotAfterBytes: 1_500, keepBehindSnapshotBytes: dice.below(2) * 500, snapshotChunkBytes: 100 };
   const quorum = await TestQuorum.started(3, config, seed);
@@ -121,12 +121,12 @@ async function expectNoFault(failed: Promise<never>): Promise<void> {
   expect(await Promise.race([failed.catch((fault: unknown) => fault), Promise.resolve('none')])).toBe('none');
 }
 
-describe('a quorum of whole nodes under random misfortune', () => {
+describe('a quorum of whole nodes under random faults', () => {
   it(`keeps what it acknowledged (${SEEDS} seeds)`, async () => {
     const tally: Tally = { acknowledged: 0, restores: 0, crashes: 0, changes: 0, transfers: 0 };
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {
-        await misfortune(seed, tally);
+        await runWithFaults(seed, tally);
       } catch (error) {
         throw new Error(`seed ${seed}`, { cause: error });
       }

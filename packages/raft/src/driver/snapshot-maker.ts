@@ -16,8 +16,8 @@ export class SnapshotMaker {
 
   constructor(
     readonly storage: RaftStorage,
-    /** The lane of this node's writes. */
-    readonly lane: EventQueue,
+    /** The queue of this node's writes. */
+    readonly writeQueue: EventQueue,
     readonly config: RaftConfig,
     /** The snapshot is in force: the core may forget what lies behind it. */
     readonly onMade: (mark: SnapshotMark) => void,
@@ -58,8 +58,8 @@ export class SnapshotMaker {
     }
     const pointer = await writer.finish();
     if (this.#stopped) return;
-    // In the same lane as the log's groups, so that two switches of the snapshot cannot cross.
-    const inForce = await this.lane.push(() => this.storage.adopt(pointer));
+    // In the same queue as the log's groups, so that two switches of the snapshot cannot cross.
+    const inForce = await this.writeQueue.push(() => this.storage.adopt(pointer));
     if (!inForce) return;
     this.onMade(mark);
     await this.storage.removeCompacted();

@@ -35,17 +35,17 @@ export class Admin {
     const beforeOffset = dice.between(0, partition.toldEndOffset);
     partition.deletionAsked = Math.max(partition.deletionAsked, beforeOffset);
     const entry = { topic: partition.plan.name, partition: partition.partition, beforeOffset };
-    trace.note(`  deletes ${partition.lane} before ${beforeOffset}`);
+    trace.note(`  deletes ${partition.topicPartition} before ${beforeOffset}`);
     const { results } = await broker.deleteRecords({ entries: [entry] });
     const [result] = results;
-    trace.note(`  answered ${result?.logStartOffset} for ${partition.lane} before ${beforeOffset}`);
+    trace.note(`  answered ${result?.logStartOffset} for ${partition.topicPartition} before ${beforeOffset}`);
     if (result === undefined || result.error !== undefined || !broker.isAlive) return;
     // A topic made again meanwhile is another, and this was promised of it or of none.
     if (history.partition(partition.topicId, partition.partition) === undefined) return;
     tally.count('deletions of records');
     if (result.logStartOffset < beforeOffset) {
       throw new Violation('log-start', 'records were said to be deleted, but the log start is below', {
-        partition: partition.lane,
+        partition: partition.topicPartition,
         beforeOffset,
         logStartOffset: result.logStartOffset,
       });
@@ -74,7 +74,7 @@ export class Admin {
     const isTooLate = spec.$case === 'timestampMs' && result.offset !== -1 && result.timestampMs < timestampMs;
     if (result.offset > replica.highWatermark || isTooLate) {
       throw new Violation('offsets', 'an offset was listed that is not committed or not what was asked for', {
-        partition: partition.lane,
+        partition: partition.topicPartition,
         asked: spec.$case,
         offset: result.offset,
         timestampMs: result.timestampMs,

@@ -1,6 +1,6 @@
 /**
- * Batches whose records say who made them: the value of a record is `<session> <lane> <number>` and
- * padding. A lane is a session's way to one partition; numbers in it grow by one from 0.
+ * Batches whose records say who made them: the value of a record is `<session> <topic-partition> <number>` and
+ * padding. A session's numbers for one partition grow by one from 0.
  */
 import { BatchBuilder, NO_PRODUCER, decodeRecords, splitBatches } from '@barnabas/protocol';
 import type { BatchHeader, CompressionType, ProducerState } from '@barnabas/protocol';
@@ -11,17 +11,17 @@ export interface Mark {
   /** Unique in a run. */
   readonly session: number;
   /** `<topic>-<partition>`. */
-  readonly lane: string;
+  readonly topicPartition: string;
   readonly number: number;
 }
 
-export function nameOf({ session, lane, number }: Mark): string {
-  return `${session}/${lane}/${number}`;
+export function nameOf({ session, topicPartition, number }: Mark): string {
+  return `${session}/${topicPartition}/${number}`;
 }
 
 export interface BatchPlan {
   readonly session: number;
-  readonly lane: string;
+  readonly topicPartition: string;
   readonly firstNumber: number;
   readonly records: number;
   readonly paddingBytes: number;
@@ -34,7 +34,7 @@ export interface BatchPlan {
 export function makeBatch(plan: BatchPlan): Buffer {
   const builder = new BatchBuilder({ compression: plan.compression, maxBytes: 1_000_000 });
   for (let index = 0; index < plan.records; index++) {
-    const text = `${plan.session} ${plan.lane} ${plan.firstNumber + index} ${'x'.repeat(plan.paddingBytes)}`;
+    const text = `${plan.session} ${plan.topicPartition} ${plan.firstNumber + index} ${'x'.repeat(plan.paddingBytes)}`;
     builder.tryAppend({ key: null, value: Buffer.from(text), headers: [], timestamp: plan.timestamp + index });
   }
   return builder.build(plan.producer ?? NO_PRODUCER);
@@ -60,9 +60,9 @@ export function readBatches(bytes: Buffer): ReadBatch[] {
 }
 
 function markOf(value: Uint8Array | null): Mark {
-  const [session, lane, number] = value === null ? [] : Buffer.from(value).toString('latin1').split(' ', 3);
-  if (session === undefined || lane === undefined || number === undefined) {
+  const [session, topicPartition, number] = value === null ? [] : Buffer.from(value).toString('latin1').split(' ', 3);
+  if (session === undefined || topicPartition === undefined || number === undefined) {
     throw new Violation('contents', 'a record is none that a producer made');
   }
-  return { session: Number(session), lane, number: Number(number) };
+  return { session: Number(session), topicPartition, number: Number(number) };
 }

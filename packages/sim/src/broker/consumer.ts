@@ -215,7 +215,7 @@ export class SimulatedConsumer {
       partition === undefined || partition.plan.hasRetention || partition.plan.isMortal || partition.isUnreliable;
     if (!mayBeGone && reading.position >= partition.deletionAsked) {
       throw new Violation('durable', 'a place that a consumer had reached is no longer in the log', {
-        partition: partition.lane,
+        partition: partition.topicPartition,
         position: reading.position,
       });
     }

@@ -13,7 +13,7 @@ import type { TopicPlan } from './topics.js';
 export interface Session {
   readonly id: number;
   readonly isIdempotent: boolean;
-  /** By lane: how many records it has made for it. */
+  /** By partition: how many records it has made for it. */
   readonly made: Map<string, number>;
 }
 
@@ -62,10 +62,10 @@ export class History {
   /** The broker has told a client that the record stands at this offset. */
   told(partition: PartitionHistory, offset: number, mark: Mark): void {
     const session = this.#sessions.get(mark.session);
-    const made = session?.made.get(mark.lane) ?? 0;
-    if (session === undefined || mark.lane !== partition.lane || mark.number >= made) {
+    const made = session?.made.get(mark.topicPartition) ?? 0;
+    if (session === undefined || mark.topicPartition !== partition.topicPartition || mark.number >= made) {
       throw new Violation('contents', 'a record was never sent to this partition', {
-        partition: partition.lane,
+        partition: partition.topicPartition,
         offset,
         record: nameOf(mark),
       });

@@ -32,7 +32,7 @@ export interface NetworkConditions {
 const FULL_AT = 8;
 
 /** One direction. */
-class Lane<T> {
+class Pipe<T> {
   readonly #parcels: Parcel<T>[] = [];
   #listener: Listener<T> | undefined;
   #moving = false;
@@ -125,13 +125,13 @@ class Lane<T> {
 }
 
 export class Link<Request, Response> {
-  readonly #toServer: Lane<Request>;
-  readonly #toClient: Lane<Response>;
+  readonly #toServer: Pipe<Request>;
+  readonly #toClient: Pipe<Response>;
   #serverListener: Listener<Request> | undefined;
 
   constructor(network: NetworkConditions, name: string) {
-    this.#toServer = new Lane(network, `${name} -> broker`, () => {});
-    this.#toClient = new Lane(network, `broker -> ${name}`, () => this.#serverListener?.onDrain?.());
+    this.#toServer = new Pipe(network, `${name} -> broker`, () => {});
+    this.#toClient = new Pipe(network, `broker -> ${name}`, () => this.#serverListener?.onDrain?.());
   }
 
   /** Neither end will hear anything more. */

@@ -12,7 +12,7 @@ import type { TopicPlan } from './topics.js';
 
 export class PartitionHistory {
   /** `<topic>-<partition>`, as producers call it. */
-  readonly lane: string;
+  readonly topicPartition: string;
   readonly #marks = new Map<number, Mark>();
   /** Where the records of idempotent producers stand. */
   readonly #offsets = new Map<string, number>();
@@ -36,7 +36,7 @@ export class PartitionHistory {
     readonly topicId: string,
     readonly partition: number,
   ) {
-    this.lane = `${plan.name}-${partition}`;
+    this.topicPartition = `${plan.name}-${partition}`;
   }
 
   get toldEndOffset(): number {
@@ -55,7 +55,7 @@ export class PartitionHistory {
     const knownName = known === undefined ? name : nameOf(known);
     if (knownName !== name) {
       throw new Violation('one-record-an-offset', 'an offset has another record than before', {
-        partition: this.lane,
+        partition: this.topicPartition,
         offset,
         before: knownName,
         now: name,
@@ -95,7 +95,7 @@ export class PartitionHistory {
     const known = this.#offsets.get(name) ?? offset;
     if (known !== offset) {
       throw new Violation('no-duplicates', 'a record of an idempotent producer stands at two offsets', {
-        partition: this.lane,
+        partition: this.topicPartition,
         record: name,
         first: known,
         second: offset,

@@ -1,4 +1,4 @@
-/** What a seed decides before its run begins: topics, sizes, which misfortunes there are and how often. */
+/** What a seed decides before its run begins: topics, sizes, which faults there are and how often. */
 import { brokerConfig } from '@barnabas/broker/parts';
 import type { BrokerConfig } from '@barnabas/broker/parts';
 import type { DiskLatency } from '../disk/simulated-disk.js';
@@ -7,7 +7,7 @@ import { NODE_ID } from './authority.js';
 import { planTopics } from './topics.js';
 import type { TopicPlan } from './topics.js';
 
-export const MISFORTUNES = [
+export const FAULTS = [
   'powerLoss',
   'kill',
   'restart',
@@ -21,18 +21,18 @@ export const MISFORTUNES = [
   'deletedTopic',
   'rot',
 ] as const;
-export type Misfortune = (typeof MISFORTUNES)[number];
+export type Fault = (typeof FAULTS)[number];
 
 /** What must be in a run for a planted bug to show. */
-export type Need = Misfortune | 'relaxedTopic' | 'mortalTopic';
+export type Need = Fault | 'relaxedTopic' | 'mortalTopic';
 
 export interface BrokerPlan {
   readonly topics: readonly TopicPlan[];
   readonly producers: number;
   readonly consumers: number;
   /** Those that this seed knows; in a run of few each of them goes deeper. */
-  readonly misfortunes: readonly Misfortune[];
-  readonly misfortuneEveryMs: number;
+  readonly faults: readonly Fault[];
+  readonly faultEveryMs: number;
   readonly latency: DiskLatency;
   readonly networkLatencyMs: number;
   readonly segmentBytes: number;
@@ -44,8 +44,8 @@ export function planRun(dice: Dice, needs: readonly Need[]): BrokerPlan {
     topics: planTopics(dice, { isRelaxed: needs.includes('relaxedTopic'), isMortal: needs.includes('mortalTopic') }),
     producers: dice.between(1, 4),
     consumers: dice.between(1, 3),
-    misfortunes: MISFORTUNES.filter((one) => dice.chance(one === 'rot' ? 0.2 : 0.5) || needs.includes(one)),
-    misfortuneEveryMs: dice.between(30, 400),
+    faults: FAULTS.filter((one) => dice.chance(one === 'rot' ? 0.2 : 0.5) || needs.includes(one)),
+    faultEveryMs: dice.between(30, 400),
     latency: { maxReadMs: dice.between(0, 2), maxWriteMs: dice.between(0, 4), maxSyncMs: dice.between(0, 20) },
     networkLatencyMs: dice.between(0, 10),
     segmentBytes: dice.between(500, 20_000),

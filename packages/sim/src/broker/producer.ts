@@ -11,8 +11,8 @@ import { observeAnswer } from './checks/answers.js';
 import type { ProduceLink } from './broker-process.js';
 import type { Session } from './history.js';
 import { Link } from './link.js';
-import { ProducerLane, describeBatch } from './producer-lane.js';
-import type { LaneBatch } from './producer-lane.js';
+import { PartitionWriter, describeBatch } from './partition-writer.js';
+import type { PendingBatch } from './partition-writer.js';
 import type { World } from './world.js';
 
 interface ProducerStyle {
@@ -31,7 +31,7 @@ interface ProducerStyle {
 interface Connection {
   readonly link: ProduceLink;
   /** Everything ever sent on it, by correlation id. */
-  readonly requests: Map<number, readonly LaneBatch[]>;
+  readonly requests: Map<number, readonly PendingBatch[]>;
   /** Those not answered yet. */
   readonly awaited: Set<number>;
 }
@@ -43,7 +43,7 @@ export class SimulatedProducer {
   readonly #style: ProducerStyle;
   #session: Session;
   #producerId: number | undefined;
-  #lanes = new Map<string, ProducerLane>();
+  #writers = new Map<string, PartitionWriter>();
   #connection: Connection | undefined;
   #correlationId = 0;
   #isBackingOff = false;
@@ -71,22 +71,22 @@ export class SimulatedProducer {
 
   /** Nothing is left to send. */
   get isDone(): boolean {
-    return [...this.#lanes.values()].every((lane) => lane.pending.length === 0 || this.#isRotten(lane));
+    return [...this.#writers.values()].every((writer) => writer.pending.length === 0 || this.#isRotten(writer));
   }
 
   describe(): string {
-    const lanes = [...this.#lanes.values()].map(({ name, pending }) => `${name}: ${pending.length}`);
-    return `${this.name} (${lanes.join(', ')})`;
+    const writers = [...this.#writers.values()].map(({ name, pending }) => `${name}: ${pending.length}`);
+    return `${this.name} (${writers.join(', ')})`;
   }
 
-  #isRotten({ topicId, partition }: ProducerLane): boolean {
+  #isRotten({ topicId, partition }: PartitionWriter): boolean {
     return this.world.history.partition(topicId, partition)?.isRotten === true;
   }
 
   #begin(): Session {
     const { isIdempotent } = this.#style;
     this.#producerId = isIdempotent ? this.world.authority.producerId() : undefined;
-    this.#lanes = new Map();
+    this.#writers = new Map();
     return this.world.history.newSession(isIdempotent);
   }
 
@@ -114,37 +114,37 @@ export class SimulatedProducer {
     const topicId = authority.topicId(topic.name);
     if (topicId === undefined) return;
     const partition = dice.below(topic.partitions);
-    const lane = this.#laneTo(`${topic.name}-${partition}`, () => {
-      return new ProducerLane(topic, partition, topicId, this.#session, this.#producerId);
+    const writer = this.#writerTo(`${topic.name}-${partition}`, () => {
+      return new PartitionWriter(topic, partition, topicId, this.#session, this.#producerId);
     });
-    if (lane.pending.length >= this.#style.maxPending) return;
+    if (writer.pending.length >= this.#style.maxPending) return;
     const { maxRecords, maxPaddingBytes, compression } = this.#style;
     const timestamp = this.world.scheduler.clock().now();
     const records = dice.between(1, maxRecords);
-    lane.make({ records, paddingBytes: dice.between(0, maxPaddingBytes), compression, timestamp });
+    writer.make({ records, paddingBytes: dice.between(0, maxPaddingBytes), compression, timestamp });
     this.#pump();
   }
 
-  #laneTo(name: string, make: () => ProducerLane): ProducerLane {
-    const lane = this.#lanes.get(name) ?? make();
-    this.#lanes.set(name, lane);
-    return lane;
+  #writerTo(name: string, make: () => PartitionWriter): PartitionWriter {
+    const writer = this.#writers.get(name) ?? make();
+    this.#writers.set(name, writer);
+    return writer;
   }
 
   // --- sending ---
 
   #pump(): void {
     const { dice } = this.world;
-    const lanes = [...this.#lanes.values()];
+    const writers = [...this.#writers.values()];
     if (this.#isBackingOff) return;
-    if (lanes.every((lane) => lane.sendable(this.#style.window).length === 0)) return;
+    if (writers.every((writer) => writer.sendable(this.#style.window).length === 0)) return;
     const connection = this.#connection ?? this.#connect();
     if (connection === undefined) {
       this.#pumpSoon();
       return;
     }
-    for (const lane of lanes) {
-      for (const batch of lane.sendable(this.#style.window)) {
+    for (const writer of writers) {
+      for (const batch of writer.sendable(this.#style.window)) {
         this.#send(connection, batch);
         if (dice.chance(0.02)) this.#send(connection, batch);
       }
@@ -163,16 +163,16 @@ export class SimulatedProducer {
     });
   }
 
-  #send(connection: Connection, batch: LaneBatch): void {
+  #send(connection: Connection, batch: PendingBatch): void {
     const { acks, timeoutMs } = this.#style;
     this.#correlationId += 1;
     const correlationId = this.#correlationId;
-    const request = { acks, timeoutMs: this.world.dice.between(20, timeoutMs), entries: [batch.lane.entry(batch)] };
+    const request = { acks, timeoutMs: this.world.dice.between(20, timeoutMs), entries: [batch.writer.entry(batch)] };
     connection.requests.set(correlationId, [batch]);
     this.world.trace.note(`  ${this.name} sends ${describeBatch(batch)} as ${correlationId}`);
     connection.link.client.write({ correlationId, request, answerEarly: false });
     if (acks === v1.Acks.NONE) {
-      batch.lane.done(batch);
+      batch.writer.done(batch);
       return;
     }
     batch.inFlight = true;
@@ -217,40 +217,40 @@ export class SimulatedProducer {
   #receive(connection: Connection, { correlationId, response, error }: v1.ProduceStreamResponse): void {
     if (this.#connection !== connection || !connection.awaited.delete(correlationId)) return;
     connection.requests.get(correlationId)?.forEach((batch, index) => {
-      if (batch.lane.session !== this.#session) return;
+      if (batch.writer.session !== this.#session) return;
       const refusal = error ?? response?.results[index]?.error;
-      if (refusal === undefined) batch.lane.done(batch);
+      if (refusal === undefined) batch.writer.done(batch);
       else this.#refused(batch, errorFromProto(refusal));
     });
     this.#pump();
   }
 
-  #refused(batch: LaneBatch, error: BarnabasError): void {
+  #refused(batch: PendingBatch, error: BarnabasError): void {
     this.world.tally.count(`refused ${error.errorName}`);
-    const { lane } = batch;
+    const { writer } = batch;
     batch.inFlight = false;
-    const isRecreated = this.world.authority.topicId(lane.topic.name) !== lane.topicId;
+    const isRecreated = this.world.authority.topicId(writer.topic.name) !== writer.topicId;
     if (isRecreated) this.#beginAgain('the topic is another');
     else if (error.retriable || error.errorName === 'KAFKA_STORAGE_ERROR') this.#pumpSoon();
     // A batch whose predecessor was refused waits for it.
-    else if (GAPS.has(error.errorName) && lane.pending[0] !== batch) this.#pumpSoon();
-    else if (GAPS.has(error.errorName)) this.#gapMustBeExcusable(lane, error);
+    else if (GAPS.has(error.errorName) && writer.pending[0] !== batch) this.#pumpSoon();
+    else if (GAPS.has(error.errorName)) this.#gapMustBeExcusable(writer, error);
     else if (error.errorName === 'INVALID_TIMESTAMP') this.#beginAgain('a clock is far off');
-    else throw unexpected(lane, error);
+    else throw unexpected(writer, error);
   }
 
-  #gapMustBeExcusable(lane: ProducerLane, error: BarnabasError): void {
-    const history = this.world.history.partition(lane.topicId, lane.partition);
-    const excused = lane.topic.isMortal || history === undefined || history.isUnreliable;
-    if (!excused) throw unexpected(lane, error);
+  #gapMustBeExcusable(writer: PartitionWriter, error: BarnabasError): void {
+    const history = this.world.history.partition(writer.topicId, writer.partition);
+    const excused = writer.topic.isMortal || history === undefined || history.isUnreliable;
+    if (!excused) throw unexpected(writer, error);
     this.#beginAgain(error.errorName);
   }
 }
 
-function unexpected(lane: ProducerLane, error: BarnabasError): Violation {
+function unexpected(writer: PartitionWriter, error: BarnabasError): Violation {
   return new Violation('answers', 'a producer that kept the rules was refused for good', {
-    lane: lane.name,
-    session: lane.session.id,
+    topicPartition: writer.name,
+    session: writer.session.id,
     error: error.errorName,
     message: error.message,
   });

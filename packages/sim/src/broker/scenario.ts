@@ -1,5 +1,5 @@
 /**
- * One broker under clients and misfortune. Two phases: first everything may go wrong while the
+ * One broker under clients and faults. Two phases: first everything may go wrong while the
  * checks look on; then all is healed, and whatever was begun must end within bounded virtual time.
  */
 import { run } from '../kernel/play.js';
@@ -10,7 +10,7 @@ import { Admin } from './admin.js';
 import { audit } from './checks/audit.js';
 import { StateCheck } from './checks/state.js';
 import { SimulatedConsumer } from './consumer.js';
-import { Fate } from './misfortune.js';
+import { Nemesis } from './nemesis.js';
 import { BROKER_PLANTS, NO_PLANT } from './plants/index.js';
 import { SimulatedProducer } from './producer.js';
 import { World } from './world.js';
@@ -50,7 +50,7 @@ export const brokerScenario: Scenario = {
 class BrokerRun implements Play {
   readonly stage: World;
   readonly #clients: readonly (SimulatedProducer | SimulatedConsumer)[];
-  readonly #fate: Fate;
+  readonly #nemesis: Nemesis;
   readonly #check: StateCheck;
 
   constructor(private readonly options: RunOptions) {
@@ -62,7 +62,7 @@ class BrokerRun implements Play {
       ...Array.from({ length: plan.consumers }, (_, at) => new SimulatedConsumer(world, `consumer ${at}`)),
     ];
     new Admin(world);
-    this.#fate = new Fate(world);
+    this.#nemesis = new Nemesis(world);
     this.#check = new StateCheck(world);
   }
 
@@ -74,7 +74,7 @@ class BrokerRun implements Play {
     const { stage } = this;
     await events.upTo(this.options.events);
     stage.isEnding = true;
-    this.#fate.heal();
+    this.#nemesis.heal();
     for (let endings = 1; !(await this.#endsWell(events)); endings++) {
       if (endings > MAX_ENDINGS) throw new Violation('progress', 'the broker goes down again and again');
     }

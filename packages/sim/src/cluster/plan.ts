@@ -1,4 +1,4 @@
-/** What a seed decides about a cluster before its run begins: sizes, patience, topics, which misfortunes there are. */
+/** What a seed decides about a cluster before its run begins: sizes, patience, topics, which faults there are. */
 import { brokerConfig } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
 import { controllerConfig } from '@barnabas/controller';
@@ -9,7 +9,7 @@ import type { NetworkPlan } from './network/network.js';
 import { planTopics } from './topics.js';
 import type { TopicNeed, TopicPlan } from './topics.js';
 
-export const CLUSTER_MISFORTUNES = [
+export const CLUSTER_FAULTS = [
   'kill',
   'powerLoss',
   'killOfAll',
@@ -31,16 +31,16 @@ export const CLUSTER_MISFORTUNES = [
   'slowLink',
   'slowControllers',
   'unsteadyFollower',
-  'siege',
+  'burst',
   'deletedTopic',
   'reassignment',
   'morePartitions',
   'election',
 ] as const;
-export type ClusterMisfortune = (typeof CLUSTER_MISFORTUNES)[number];
+export type ClusterFault = (typeof CLUSTER_FAULTS)[number];
 
 /** `acksOne`: producers are content with what a leader alone says, and send nothing again to its successor. */
-export type Need = ClusterMisfortune | TopicNeed | 'acksOne';
+export type Need = ClusterFault | TopicNeed | 'acksOne';
 
 export interface ClusterPlan {
   readonly controllers: number;
@@ -50,8 +50,8 @@ export interface ClusterPlan {
   readonly isAcksOne: boolean;
   readonly consumers: number;
   readonly topics: readonly TopicPlan[];
-  readonly misfortunes: readonly ClusterMisfortune[];
-  readonly misfortuneEveryMs: number;
+  readonly faults: readonly ClusterFault[];
+  readonly faultEveryMs: number;
   readonly latency: DiskLatency;
   /** By how much a machine's clock may run fast or slow, as a part of one. */
   readonly maxDrift: number;
@@ -63,7 +63,7 @@ export interface ClusterPlan {
 }
 
 const isTopicNeed = (need: Need): need is TopicNeed =>
-  need !== 'acksOne' && !(CLUSTER_MISFORTUNES as readonly string[]).includes(need);
+  need !== 'acksOne' && !(CLUSTER_FAULTS as readonly string[]).includes(need);
 
 export function planCluster(dice: Dice, needs: readonly Need[]): ClusterPlan {
   const brokers = dice.pick([3, 3, 4, 5]);
@@ -76,8 +76,8 @@ export function planCluster(dice: Dice, needs: readonly Need[]): ClusterPlan {
     consumers: dice.between(1, 2),
     isAcksOne: needs.includes('acksOne'),
     topics: planTopics(dice, needs.filter(isTopicNeed)),
-    misfortunes: misfortunesOf(dice, needs),
-    misfortuneEveryMs: dice.between(200, 1500),
+    faults: faultsOf(dice, needs),
+    faultEveryMs: dice.between(200, 1500),
     latency: { maxReadMs: dice.between(0, 1), maxWriteMs: dice.between(0, 2), maxSyncMs: dice.between(0, 10) },
     maxDrift: dice.pick([0, 0.001, 0.05]),
     network: {
@@ -93,11 +93,11 @@ export function planCluster(dice: Dice, needs: readonly Need[]): ClusterPlan {
 }
 
 /** Some, or few: then each of them goes deeper. */
-function misfortunesOf(dice: Dice, needs: readonly Need[]): readonly ClusterMisfortune[] {
-  const needed = CLUSTER_MISFORTUNES.filter((one) => needs.includes(one));
+function faultsOf(dice: Dice, needs: readonly Need[]): readonly ClusterFault[] {
+  const needed = CLUSTER_FAULTS.filter((one) => needs.includes(one));
   if (needed.length > 0 && dice.chance(0.8)) return needed;
-  if (dice.chance(0.25)) return [dice.pick(['unsteadyFollower', 'siege'] as const), dice.pick(CLUSTER_MISFORTUNES)];
-  return CLUSTER_MISFORTUNES.filter((one) => dice.chance(0.4) || needs.includes(one));
+  if (dice.chance(0.25)) return [dice.pick(['unsteadyFollower', 'burst'] as const), dice.pick(CLUSTER_FAULTS)];
+  return CLUSTER_FAULTS.filter((one) => dice.chance(0.4) || needs.includes(one));
 }
 
 function configs(dice: Dice, controllers: number) {

@@ -12,7 +12,7 @@ import { ClusterAdmin } from './clients/admin.js';
 import { ClusterConsumer } from './clients/consumer.js';
 import { ClusterProducer } from './clients/producer.js';
 import { Cluster } from './cluster.js';
-import { ClusterFate } from './misfortune.js';
+import { ClusterNemesis } from './nemesis.js';
 import { Operator } from './operator.js';
 import { planCluster } from './plan.js';
 import { CLUSTER_PLANTS } from './plants/index.js';
@@ -32,7 +32,7 @@ export const clusterScenario: Scenario = {
     morePartitions: 2,
     election: 2,
     unsteadyFollower: 20,
-    siege: 20,
+    burst: 20,
     slowControllers: 2,
     kill: 2,
     powerLoss: 2,
@@ -59,7 +59,7 @@ export const clusterScenario: Scenario = {
 
 class ClusterRun implements Play {
   readonly stage: Cluster;
-  readonly #fate: ClusterFate;
+  readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
   readonly #producers: readonly ClusterProducer[];
   readonly #consumers: readonly ClusterConsumer[];
@@ -75,7 +75,7 @@ class ClusterRun implements Play {
       { length: plan.consumers },
       (_, at) => new ClusterConsumer(cluster, at, () => this.#admin.isDone),
     );
-    this.#fate = new ClusterFate(cluster, this.#admin);
+    this.#nemesis = new ClusterNemesis(cluster, this.#admin);
     new Operator(cluster, this.#admin);
   }
 
@@ -85,7 +85,7 @@ class ClusterRun implements Play {
 
   async act(events: Events): Promise<void> {
     const { stage } = this;
-    await this.#fate.healAfter(events, this.options.events);
+    await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every topic is there and every node serves',
       () => this.#admin.isDone && stage.nodes.every(({ isServing }) => isServing),

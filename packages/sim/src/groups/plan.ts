@@ -45,13 +45,13 @@ export interface GroupsPlan {
   readonly tricks: readonly Trick[];
   /** Between two tricks of a member. */
   readonly trickEveryMs: number;
-  /** Between two misfortunes of a coordinator. */
+  /** Between two faults of a coordinator. */
   readonly coordinatorEveryMs: number;
 }
 
 const MAX_TOPIC_PARTITIONS = 4;
 
-/** A small cluster whose misfortunes leave groups time to do something between them. */
+/** A small cluster whose faults leave groups time to do something between them. */
 export function planClusterOfGroups(dice: Dice, needs: readonly Need[]): ClusterPlan {
   const base = planCluster(dice, needs);
   const sessionMs = dice.pick([1500, 3000, 6000]);
@@ -68,8 +68,8 @@ export function planClusterOfGroups(dice: Dice, needs: readonly Need[]): Cluster
     consumers: 0,
     topics: planTopics(dice, needs),
     // Records that a client deletes or a disk loses are never delivered, and the run waits until all records are.
-    misfortunes: base.misfortunes.filter((one) => one !== 'deletedRecords' && one !== 'rot'),
-    misfortuneEveryMs: dice.between(500, 5000),
+    faults: base.faults.filter((one) => one !== 'deletedRecords' && one !== 'rot'),
+    faultEveryMs: dice.between(500, 5000),
     controllerConfig: { ...base.controllerConfig, ...voters },
     brokerConfig: {
       ...base.brokerConfig,

@@ -6,7 +6,7 @@
 import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';
 import { ClusterProducer } from '../cluster/clients/producer.js';
-import { ClusterFate } from '../cluster/misfortune.js';
+import { ClusterNemesis } from '../cluster/nemesis.js';
 import { Operator } from '../cluster/operator.js';
 import { run } from '../kernel/play.js';
 import type { Events, Play } from '../kernel/play.js';
@@ -14,7 +14,7 @@ import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Violation } from '../kernel/violation.js';
 import { Liar } from './members/liar.js';
 import { MemberSlot } from './members/member-slot.js';
-import { GroupFate } from './misfortune.js';
+import { GroupNemesis } from './nemesis.js';
 import { GROUP_PLANTS } from './plants/index.js';
 import { NO_GROUP_PLANT } from './plants/plant.js';
 import { spreadOf, whatIsMissingOf } from './progress.js';
@@ -59,7 +59,7 @@ export const groupsScenario: Scenario = {
 
 class GroupsRun implements Play {
   readonly stage: GroupsWorld;
-  readonly #fate: ClusterFate;
+  readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
   readonly #producers: readonly ClusterProducer[];
   readonly #slots: ReadonlyMap<string, readonly MemberSlot[]>;
@@ -76,8 +76,8 @@ class GroupsRun implements Play {
       groups.map(({ groupId, members }) => [groupId, members.map((plan) => new MemberSlot(world, groupId, plan))]),
     );
     this.#liars = groups.filter(({ hasLiar }) => hasLiar).map(({ groupId }) => new Liar(world, groupId));
-    this.#fate = new ClusterFate(world, this.#admin);
-    new GroupFate(world, this.#slots);
+    this.#nemesis = new ClusterNemesis(world, this.#admin);
+    new GroupNemesis(world, this.#slots);
     new Operator(world, this.#admin);
   }
 
@@ -87,7 +87,7 @@ class GroupsRun implements Play {
 
   async act(events: Events): Promise<void> {
     const { stage } = this;
-    await this.#fate.healAfter(events, this.options.events);
+    await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every topic is there and every node serves',
       () => this.#admin.isDone && stage.nodes.every(({ isServing }) => isServing),

@@ -28,14 +28,14 @@ export interface QueuesPlan {
   /** Between two records, on average. */
   readonly sendEveryMs: number;
   readonly keys: number;
-  /** Between two misfortunes of a coordinator. */
+  /** Between two faults of a coordinator. */
   readonly coordinatorEveryMs: number;
 }
 
 /** Left out: deleted records are never delivered, and a clock that is set back holds up records that wait for a time. */
 const UNFIT = ['deletedRecords', 'rot', 'deletedTopic', 'clockStep'];
 
-/** A small cluster whose misfortunes leave workers time to do something between them. */
+/** A small cluster whose faults leave workers time to do something between them. */
 export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): ClusterPlan {
   const base = planCluster(dice, needs);
   // A quorum takes most of a run's events, and the cluster scenario has looked at it.
@@ -56,8 +56,8 @@ export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): Cluster
     producers: 0,
     consumers: 0,
     topics: [topic(QUEUE, dice.between(1, 3)), topic(DEAD_LETTERS, 1)],
-    misfortunes: base.misfortunes.filter((one) => !UNFIT.includes(one)),
-    misfortuneEveryMs: dice.between(1000, 6000),
+    faults: base.faults.filter((one) => !UNFIT.includes(one)),
+    faultEveryMs: dice.between(1000, 6000),
     controllerConfig: { ...base.controllerConfig, ...voters },
     brokerConfig: {
       ...base.brokerConfig,

@@ -5,7 +5,7 @@
  */
 import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';
-import { ClusterFate } from '../cluster/misfortune.js';
+import { ClusterNemesis } from '../cluster/nemesis.js';
 import { Operator } from '../cluster/operator.js';
 import { run } from '../kernel/play.js';
 import type { Events, Play } from '../kernel/play.js';
@@ -35,7 +35,7 @@ export const queuesScenario: Scenario = {
 
 class QueuesRun implements Play {
   readonly stage: QueuesWorld;
-  readonly #fate: ClusterFate;
+  readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
   readonly #sender: QueueSender;
 
@@ -48,7 +48,7 @@ class QueuesRun implements Play {
     for (const group of world.queues.groups) {
       for (let at = 0; at < group.workers; at++) new WorkerSlot(world, group, `${group.groupId}-${at}`);
     }
-    this.#fate = new ClusterFate(world, this.#admin);
+    this.#nemesis = new ClusterNemesis(world, this.#admin);
     new Operator(world, this.#admin);
   }
 
@@ -58,7 +58,7 @@ class QueuesRun implements Play {
 
   async act(events: Events): Promise<void> {
     const { stage } = this;
-    await this.#fate.healAfter(events, this.options.events);
+    await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every group is done with every record',
       () => this.#missing().length === 0,

@@ -43,11 +43,11 @@ export class QueuesWorld extends Cluster {
     for (const { node, isServing } of this.brokers) {
       if (node?.shares === undefined || !isServing) continue;
       for (const running of node.shares.coordinator.runners()) {
-        if (running.kind !== 'active' || this.#known.has(running.runner.core)) continue;
-        this.#known.add(running.runner.core);
+        if (running.kind !== 'active' || this.#known.has(running.runner.shard)) continue;
+        this.#known.add(running.runner.shard);
         this.tally.count('coordinators of queues');
-        this.plant.shard?.(running.runner.core, this);
-        new Holds(running.runner.core, {
+        this.plant.shard?.(running.runner.shard, this);
+        new Holds(running.runner.shard, {
           groups: this.queues.groups,
           judge: (check) => this.judge(check),
           dispatched: (dispatch) => this.ledger.dispatched(dispatch),

@@ -1,9 +1,9 @@
-/** What a seed decides about a quorum: how many nodes, how patient, which misfortunes. */
+/** What a seed decides about a quorum: how many nodes, how patient, which faults. */
 import type { RaftConfig } from '@barnabas/raft';
 import type { DiskLatency } from '../disk/simulated-disk.js';
 import type { Dice } from '../kernel/dice.js';
 
-export const MISFORTUNES = [
+export const FAULTS = [
   'powerLoss',
   'kill',
   'freeze',
@@ -15,7 +15,7 @@ export const MISFORTUNES = [
   'oneWay',
   'split',
 ] as const;
-export type Misfortune = (typeof MISFORTUNES)[number];
+export type Fault = (typeof FAULTS)[number];
 
 export interface QuorumPlan {
   /** Nodes in all. */
@@ -25,8 +25,8 @@ export interface QuorumPlan {
   /** How often an administrator changes who votes or leads; undefined for never. */
   readonly changeEveryMs: number | undefined;
   readonly clients: number;
-  readonly misfortunes: readonly Misfortune[];
-  readonly misfortuneEveryMs: number;
+  readonly faults: readonly Fault[];
+  readonly faultEveryMs: number;
   readonly latency: DiskLatency;
   readonly maxNetworkMs: number;
   /** Probabilities for each message. */
@@ -42,7 +42,7 @@ export interface QuorumPlan {
 /** How far clocks run apart: not at all, as crystals do, and worse than any machine's. */
 const SKEWS = [0, 0.001, 0.2];
 
-export function planQuorum(dice: Dice, needs: readonly Misfortune[]): QuorumPlan {
+export function planQuorum(dice: Dice, needs: readonly Fault[]): QuorumPlan {
   const heartbeatIntervalMs = dice.between(10, 40);
   const voters = dice.pick([1, 3, 3, 3, 5, 5]);
   const nodes = Math.min(5, voters + dice.between(0, 2 * voters));
@@ -53,8 +53,8 @@ export function planQuorum(dice: Dice, needs: readonly Misfortune[]): QuorumPlan
     voters,
     changeEveryMs: dice.chance(0.7) ? dice.between(10, 300) : undefined,
     clients: dice.between(2, 5),
-    misfortunes: MISFORTUNES.filter((one) => dice.chance(0.5) || needs.includes(one)),
-    misfortuneEveryMs: dice.between(30, 300),
+    faults: FAULTS.filter((one) => dice.chance(0.5) || needs.includes(one)),
+    faultEveryMs: dice.between(30, 300),
     latency: { maxReadMs: dice.between(0, 2), maxWriteMs: dice.between(0, 3), maxSyncMs: dice.between(0, 10) },
     maxNetworkMs: dice.between(1, 20),
     loss: dice.pick([0, 0.01, 0.1]),

@@ -1,13 +1,13 @@
 /**
  * Quorums of one, three and five real Raft nodes, each on a disk of its own, under clients and
- * misfortune; then all is healed, and the quorum must commit again and come level.
+ * faults; then all is healed, and the quorum must commit again and come level.
  */
 import { run } from '../kernel/play.js';
 import type { Events, Play } from '../kernel/play.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Administrator } from './administrator.js';
 import { QuorumClient } from './client.js';
-import { QuorumFate } from './misfortune.js';
+import { QuorumNemesis } from './nemesis.js';
 import { NO_QUORUM_PLANT, QUORUM_PLANTS } from './plants/index.js';
 import { Quorum } from './quorum.js';
 
@@ -46,14 +46,14 @@ export const raftScenario: Scenario = {
 class QuorumRun implements Play {
   readonly stage: Quorum;
   readonly #clients: readonly QuorumClient[];
-  readonly #fate: QuorumFate;
+  readonly #nemesis: QuorumNemesis;
 
   constructor(private readonly options: RunOptions) {
     const plant = QUORUM_PLANTS.find(({ name }) => name === options.plant) ?? NO_QUORUM_PLANT;
     const quorum = new Quorum(options.seed, plant);
     this.stage = quorum;
     this.#clients = Array.from({ length: quorum.plan.clients }, (_, at) => new QuorumClient(quorum, `client-${at}`));
-    this.#fate = new QuorumFate(quorum);
+    this.#nemesis = new QuorumNemesis(quorum);
     new Administrator(quorum);
   }
 
@@ -64,7 +64,7 @@ class QuorumRun implements Play {
   async act(events: Events): Promise<void> {
     await events.upTo(this.options.events);
     this.stage.isEnding = true;
-    this.#fate.heal();
+    this.#nemesis.heal();
     const isDone = () => this.#clients.every((client) => client.isDone) && this.stage.isLevel;
     await events.until('every client is answered, and all nodes are level', isDone, () => this.stage.describe());
     this.stage.judgeHistory();

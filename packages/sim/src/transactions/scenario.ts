@@ -5,7 +5,7 @@
  */
 import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';
-import { ClusterFate } from '../cluster/misfortune.js';
+import { ClusterNemesis } from '../cluster/nemesis.js';
 import { Operator } from '../cluster/operator.js';
 import { NO_CLUSTER_PLANT } from '../cluster/plants/plant.js';
 import { run } from '../kernel/play.js';
@@ -46,7 +46,7 @@ class TransactionsRun implements Play {
   readonly #ledger = new Ledger();
   readonly #attempts = new Attempts();
   readonly #admin: ClusterAdmin;
-  readonly #fate: ClusterFate;
+  readonly #nemesis: ClusterNemesis;
   readonly #writers: readonly TransactionalWriter[];
   readonly #deciders: readonly Decider[];
   readonly #reader: CommittedReader;
@@ -59,7 +59,7 @@ class TransactionsRun implements Play {
     this.#writers = Array.from({ length: WRITERS }, (_, at) => new TransactionalWriter(world, this.#ledger, at));
     this.#deciders = Array.from({ length: DECIDERS }, (_, at) => new Decider(world, this.#attempts, at));
     this.#reader = new CommittedReader(world, this.#ledger);
-    this.#fate = new ClusterFate(world, this.#admin);
+    this.#nemesis = new ClusterNemesis(world, this.#admin);
     new Operator(world, this.#admin);
   }
 
@@ -69,7 +69,7 @@ class TransactionsRun implements Play {
 
   async act(events: Events): Promise<void> {
     const { stage } = this;
-    await this.#fate.healAfter(events, this.options.events);
+    await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every writer commits, every decider appends, and every node serves',
       () =>

@@ -1,4 +1,4 @@
-/** A small cluster for transactions: its misfortunes leave them time to do something between. */
+/** A small cluster for transactions: its faults leave them time to do something between. */
 import { Cluster } from '../cluster/cluster.js';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';
@@ -60,8 +60,8 @@ function plan(dice: Dice, needs: readonly Need[]): ClusterPlan {
         config: { ...config, 'key.index.enable': 'true' },
       },
     ],
-    misfortunes: base.misfortunes.filter((one) => !DESTRUCTIVE.includes(one)),
-    misfortuneEveryMs: dice.between(500, 4000),
+    faults: base.faults.filter((one) => !DESTRUCTIVE.includes(one)),
+    faultEveryMs: dice.between(500, 4000),
     brokerConfig: {
       ...base.brokerConfig,
       'transaction.state.log.num.partitions': dice.between(1, 2),

@@ -120,8 +120,8 @@ export class TransactionalWriter {
   }
 
   /** Each transaction is a session: the order of several is the ledger's business. */
-  #mark({ number: transaction, marks }: Transaction, lane: string): string {
-    return markOf(100 * (transaction + 1) + this.number, true, lane, marks.length);
+  #mark({ number: transaction, marks }: Transaction, topicPartition: string): string {
+    return markOf(100 * (transaction + 1) + this.number, true, topicPartition, marks.length);
   }
 
   #ended(transaction: Transaction, fate: 'committed' | 'aborted' | 'unknown'): void {

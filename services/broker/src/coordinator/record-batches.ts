@@ -4,7 +4,7 @@
  */
 import { BarnabasError, BatchBuilder, RecordReader, forEachBatch } from '@barnabas/protocol';
 import type { RecordHeader } from '@barnabas/protocol';
-import type { RecordCodec } from './core/coordinator-core.js';
+import type { RecordCodec } from './core/coordinator-shard.js';
 
 /** One batch, and the records that are in it. */
 export interface DecisionBatch<R> {

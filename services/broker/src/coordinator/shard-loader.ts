@@ -1,6 +1,6 @@
 /**
- * Fills a core with what its partition holds: every record up to the log end, committed or not (R1 of
- * coordinator-core.ts). Only this broker appends to the partition meanwhile, since it leads it, so the log
+ * Fills a shard with what its partition holds: every record up to the log end, committed or not (R1 of
+ * coordinator-shard.ts). Only this broker appends to the partition meanwhile, since it leads it, so the log
  * end stands still.
  *
  * Reads a piece at a time, and gives the event loop to others between pieces: a log of a million records
@@ -8,7 +8,7 @@
  */
 import { deferred } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
-import type { CoordinatorCore, Now, RecordCodec } from './core/coordinator-core.js';
+import type { CoordinatorShard, Now, RecordCodec } from './core/coordinator-shard.js';
 import type { CoordinatorLog } from './coordinator-log.js';
 import { decodeDecisions } from './record-batches.js';
 
@@ -27,23 +27,23 @@ const RECORDS_PER_LOOK = 64;
 const SLICE_MS = 10;
 
 /** False when it was cut short. Rejects with what reading says, and with CORRUPT_MESSAGE for an unknown record. */
-export async function loadCore<R>(core: CoordinatorCore<R>, options: LoadOptions<R>): Promise<boolean> {
+export async function loadShard<R>(shard: CoordinatorShard<R>, options: LoadOptions<R>): Promise<boolean> {
   const { log, isOver } = options;
   const { logEndOffset: maxOffset } = log;
   for (let offset = log.logStartOffset; offset < maxOffset; ) {
     const { batches, nextOffset } = await log.read({ offset, maxOffset, maxBytes: READ_BYTES, minOneBatch: true });
     if (nextOffset <= offset) break;
     offset = nextOffset;
-    if (!(await replay(core, batches, options))) return false;
+    if (!(await replay(shard, batches, options))) return false;
   }
   if (isOver()) return false;
-  core.loaded(nowOf(options.clock));
+  shard.loaded(nowOf(options.clock));
   return true;
 }
 
 /** False when it was cut short. */
 async function replay<R>(
-  core: CoordinatorCore<R>,
+  shard: CoordinatorShard<R>,
   batches: readonly Buffer[],
   options: LoadOptions<R>,
 ): Promise<boolean> {
@@ -52,7 +52,7 @@ async function replay<R>(
   let startedAt = now.monotonicMs;
   let records = 0;
   for (const record of decodeDecisions(batches, codec)) {
-    core.replay(record, now);
+    shard.replay(record, now);
     records += 1;
     if (records % RECORDS_PER_LOOK !== 0 || clock.monotonic() - startedAt < SLICE_MS) continue;
     await othersGoOn(timers);

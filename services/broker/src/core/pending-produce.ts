@@ -1,5 +1,5 @@
 /**
- * One produce entry on its way through the broker: from the door to its one answer.
+ * One produce entry on its way through the broker: from its arrival to its one answer.
  *
  * It is answered exactly once (P5): by success once its acks are satisfied, by a refusal, or by its
  * deadline. After the append it stays in its partition's queue until it is committed, answered or
@@ -28,7 +28,7 @@ export type ProduceOutcome =
 export type ProduceOrigin = 'client' | 'coordinator' | 'mirror';
 
 export interface ProduceInput<Token> {
-  /** Record batches, checked at the door. */
+  /** Record batches, checked on arrival. */
   readonly batches: Uint8Array;
   /** Whether the log may keep the buffer of `batches` instead of copying it. */
   readonly handedOver: boolean;

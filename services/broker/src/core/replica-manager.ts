@@ -9,7 +9,7 @@
  *   leader-control     followers, high watermark, in-sync set
  *   follower-control   following a leader
  *   offline-control    logs that have failed
- * Does not own: bytes on disk (log), what is in a batch (checked at the door), subscriptions of
+ * Does not own: bytes on disk (log), what is in a batch (checked on arrival), subscriptions of
  * consumers (fetch/), streams between brokers (replication/).
  *
  * Invariants P1 to P11 are in partition.ts, isr.ts and leader-state.ts, and are checked for the touched

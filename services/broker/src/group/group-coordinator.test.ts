@@ -2,7 +2,7 @@
 import { deferred } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import { loadCore } from '../coordinator/shard-loader.js';
+import { loadShard } from '../coordinator/shard-loader.js';
 import { CountedMetrics } from '../test-kit/counted-metrics.js';
 import { DEFAULT_GROUP_SETTINGS, GroupShard } from './core/index.js';
 import type { ClassicJoin, HeartbeatRequest, HeartbeatResponse, TopicPartitionId } from './core/index.js';
@@ -326,7 +326,7 @@ describe('a coordinator', () => {
     const clock = { now: () => 0, monotonic: () => (now += 10) };
     const shard = new GroupShard(DEFAULT_GROUP_SETTINGS);
     const options = { clock, timers, codec: GROUP_RECORDS, isOver: () => false };
-    const load = new Watched(loadCore(shard, { log: at.partition.lead(), ...options }));
+    const load = new Watched(loadShard(shard, { log: at.partition.lead(), ...options }));
     await at.settle();
     expect([load.value, shard.size]).toEqual([true, 500]);
     expect(turns).toBeGreaterThanOrEqual(Math.floor(500 / 64));

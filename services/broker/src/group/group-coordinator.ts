@@ -1,18 +1,18 @@
 /**
- * The group coordinator of a broker: the core of groups (group/core/group-shard.ts) on the partitions of
+ * The group coordinator of a broker: the shard of groups (group/core/group-shard.ts) on the partitions of
  * __consumer_offsets that it leads (coordinator/coordinator.ts).
  * Protocol: docs/protocols/groups.md, section 12.
  */
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import type { CoordinatorOptions, RunningShard as AnyShard, ShardPlace } from '../coordinator/coordinator.js';
-import { loadCore } from '../coordinator/shard-loader.js';
+import { loadShard } from '../coordinator/shard-loader.js';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import { GroupShard } from './core/index.js';
 import type { GroupSettings, GroupState, OffsetTransaction } from './core/index.js';
 import type { GroupMetrics } from './group-metrics.js';
 import { GROUP_RECORDS } from './group-records.js';
-import { ShardRunner } from './shard-runner.js';
+import { GroupRunner } from './group-runner.js';
 
 export interface GroupCoordinatorOptions extends CoordinatorOptions {
   readonly settings: GroupSettings;
@@ -25,9 +25,9 @@ export interface GroupCoordinatorOptions extends CoordinatorOptions {
 /** After this it is asked again, so that the transactional id does not expire. */
 const KEPT_FOR_MS = 3_600_000;
 
-export type RunningShard = AnyShard<ShardRunner>;
+export type RunningShard = AnyShard<GroupRunner>;
 
-export class GroupCoordinator extends Coordinator<ShardRunner> {
+export class GroupCoordinator extends Coordinator<GroupRunner> {
   constructor(private readonly options: GroupCoordinatorOptions) {
     super(options, 'groups');
     options.metrics.sample({
@@ -43,16 +43,16 @@ export class GroupCoordinator extends Coordinator<ShardRunner> {
   }
 
   /** Whether the producer's transaction takes the group in without its coordinator being asked: it was lately. */
-  isKept({ shard }: ShardRunner, groupId: string, of: OffsetTransaction): boolean {
+  isKept({ shard }: GroupRunner, groupId: string, of: OffsetTransaction): boolean {
     const sinceMs = this.options.clock.now() - KEPT_FOR_MS;
     return shard.isKept(groupId, of, sinceMs);
   }
 
-  protected async load(log: CoordinatorLog, { isOver }: ShardPlace): Promise<ShardRunner | undefined> {
+  protected async load(log: CoordinatorLog, { isOver }: ShardPlace): Promise<GroupRunner | undefined> {
     const { settings, commitTimeoutMs, image, clock, timers, metrics, whenSure, onFault } = this.options;
     const shard = new GroupShard(settings);
-    if (!(await loadCore(shard, { log, codec: GROUP_RECORDS, clock, timers, isOver }))) return undefined;
-    return new ShardRunner({ shard, log, settings, commitTimeoutMs, image, clock, timers, metrics, whenSure, onFault });
+    if (!(await loadShard(shard, { log, codec: GROUP_RECORDS, clock, timers, isOver }))) return undefined;
+    return new GroupRunner({ shard, log, settings, commitTimeoutMs, image, clock, timers, metrics, whenSure, onFault });
   }
 
   protected tookToLoad(ms: number): void {

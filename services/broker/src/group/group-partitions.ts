@@ -1,4 +1,4 @@
-/** Partitions as clients of groups name them, by topic name, id or both, and as the core does, by id. */
+/** Partitions as clients of groups name them, by topic name, id or both, and as the shard does, by id. */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /** Records of __consumer_offsets as bytes. */
 import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
-import type { RecordCodec } from '../coordinator/core/coordinator-core.js';
+import type { RecordCodec } from '../coordinator/core/coordinator-shard.js';
 import { decodeDecisions } from '../coordinator/record-batches.js';
 import { decodeGroupRecord, encodeGroupRecord } from './core/index.js';
 import type { GroupRecord } from './core/index.js';

@@ -259,7 +259,7 @@ test('groups are listed, described and deleted', async () => {
   expect(await list()).toHaveLength(2);
 });
 
-test('what cannot be understood is refused at the door, by name', async () => {
+test('what cannot be understood is refused on arrival, by name', async () => {
   await start();
   const { groups } = broker;
   const beat = async (change: Partial<v1.ConsumerGroupHeartbeatRequest>) =>

@@ -1,4 +1,4 @@
-/** What the operator has set, as the core of groups takes it. */
+/** What the operator has set, as the shard of groups takes it. */
 import { groupPace } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { BrokerConfig } from '../config.js';

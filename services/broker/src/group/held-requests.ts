@@ -1,7 +1,7 @@
 /**
  * Requests that wait for something to tell their members (max_wait_ms). A member has one of a kind at most.
  *
- * Owns: who waits, and for how long. Does not own: what there is to tell, and when (shard-runner.ts).
+ * Owns: who waits, and for how long. Does not own: what there is to tell, and when (group-runner.ts).
  * A waiting request costs an entry and a timer; nothing looks through them.
  */
 import type { Timer, Timers } from '@barnabas/common';

@@ -1,5 +1,5 @@
 /**
- * What the front door writes through at a broker: entries go to the replicas that this broker leads. Batches are
+ * What the produce handler writes through at a broker: entries go to the replicas that this broker leads. Batches are
  * checked by the log, once, in the pass in which it reads their headers anyway: size, magic, CRC, codec, counts,
  * timestamps, sequence. Records are made into batches here.
  *

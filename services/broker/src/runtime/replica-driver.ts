@@ -1,5 +1,5 @@
 /**
- * Runs the replica manager on real logs and streams: the one door to the replicas of this broker. What
+ * Runs the replica manager on real logs and streams: the only way to the replicas of this broker. What
  * others say or have found out becomes an event of the core; what the core orders is carried out. Does
  * not decide anything: that is the core's part.
  *

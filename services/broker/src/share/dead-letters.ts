@@ -23,7 +23,7 @@ export type SendDeadLetter = (
 ) => Promise<void>;
 
 export interface DeadLetterOptions {
-  readonly core: ShareShard;
+  readonly shard: ShareShard;
   /** The first of them, once it is committed that they are given up: else a record could be both dead and accepted. */
   readonly letters: (max: number) => Promise<readonly DeadLetter[]>;
   readonly lookup: RecordLookup;
@@ -97,9 +97,9 @@ export class DeadLetters {
   }
 
   async #bury(place: SharePlace, letters: readonly DeadLetter[]): Promise<void> {
-    const { core, lookup, send, buried, image } = this.options;
+    const { shard, lookup, send, buried, image } = this.options;
     const { groupId, topicId, partition } = place;
-    const deadLetterTopic = core.group(groupId)?.settings.deadLetterTopic ?? '';
+    const deadLetterTopic = shard.group(groupId)?.settings.deadLetterTopic ?? '';
     const topic = image().topics.withId(topicId)?.name;
     const offsets = letters.map(({ offset }) => offset);
     const wanted = letters.filter(({ dueMs }) => dueMs > 0 || deadLetterTopic !== '');

@@ -1,6 +1,6 @@
 /**
  * Reads one partition ahead for a share group, in its own window, so that a partition whose records no consumer takes
- * does not hold up the others. Records are offered to the core while it has room, and kept until they are sent.
+ * does not hold up the others. Records are offered to the shard while it has room, and kept until they are sent.
  */
 import { FetchSession } from '@barnabas/client';
 import type { ClusterRouter, FetchedData } from '@barnabas/client';

@@ -1,10 +1,10 @@
-/** The coordinator of share groups of a broker: their core (share/core) on the partitions of __share_group_state that it leads. */
+/** The coordinator of share groups of a broker: their shard (share/core) on the partitions of __share_group_state that it leads. */
 import type { ClusterRouter } from '@barnabas/client';
 import type { LogConfig } from '@barnabas/log';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import type { CoordinatorOptions, ShardPlace } from '../coordinator/coordinator.js';
-import { loadCore } from '../coordinator/shard-loader.js';
+import { loadShard } from '../coordinator/shard-loader.js';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import { ShareShard } from './core/index.js';
 import type { ShareDefaults, TopicLife } from './core/index.js';
@@ -35,13 +35,13 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
 
   protected async load(log: CoordinatorLog, place: ShardPlace): Promise<ShareRunner | undefined> {
     const { defaults, clock, timers } = this.options;
-    const core = new ShareShard(
+    const shard = new ShareShard(
       defaults,
       () => this.sum(({ size }) => size),
       (topicId) => this.#lifeOf(topicId),
     );
-    if (!(await loadCore(core, { log, codec: SHARE_RECORDS, clock, timers, isOver: place.isOver }))) return undefined;
-    return new ShareRunner({ ...this.options, core, log });
+    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isOver: place.isOver }))) return undefined;
+    return new ShareRunner({ ...this.options, shard, log });
   }
 
   protected tookToLoad(): void {}

@@ -1,13 +1,13 @@
 /**
- * One shard of share groups: a coordinator shard, the partitions that its groups consume, and the consumers.
+ * Runs one shard of share groups: its runtime, the partitions that its groups consume, and the consumers.
  *
- * Everything happens in turns: what was read is offered to the core, locks that have ended are given up, and what is
- * ready is given out. A turn follows each event, and each time that the core names. Records leave once everything
+ * Everything happens in turns: what was read is offered to the shard, locks that have ended are given up, and what is
+ * ready is given out. A turn follows each event, and each time that the shard names. Records leave once everything
  * that their delivery rests on is committed: the log as it was loaded, the end of the record before it with its key,
  * and the deliveries of it that have failed. Most rest on nothing new, and wait for no disk.
  * Locks and consumers last as long as this broker leads, also while the log takes nothing (steady-writes.ts).
  *
- * Owns: when the core is asked, and what is read. Does not own: who gets what (share/core).
+ * Owns: when the shard is asked, and what is read. Does not own: who gets what (share/core).
  * Protocol: docs/protocols/share-groups.md.
  */
 import { listOffsets } from '@barnabas/client';
@@ -17,9 +17,9 @@ import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
-import { CoordinatorShard } from '../coordinator/coordinator-shard.js';
+import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
-import type { Now, RecordCodec } from '../coordinator/core/coordinator-core.js';
+import type { Now, RecordCodec } from '../coordinator/core/coordinator-shard.js';
 import { nowOf } from '../coordinator/shard-loader.js';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import { decodeShareRecord, encodeShareRecord } from './core/index.js';
@@ -49,7 +49,7 @@ export const SHARE_RECORDS: RecordCodec<ShareRecord> = {
 };
 
 export interface ShareRunnerOptions {
-  readonly core: ShareShard;
+  readonly shard: ShareShard;
   readonly log: CoordinatorLog;
   readonly commitTimeoutMs: number;
   readonly router: ClusterRouter;
@@ -84,7 +84,7 @@ const PREPARE_FOR_MS = 3_000;
 type LogPlace = 'earliest' | 'latest' | { readonly timestamp: number };
 
 export class ShareRunner implements Runner {
-  readonly #shard: CoordinatorShard<ShareShard, ShareRecord>;
+  readonly #runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
   readonly #consumers = new Map<ShareMember, ShareConsumer>();
   readonly #readings = new Map<SharePartition, PartitionReading>();
   /** No consumer wants them, and the end of their locks is not written down yet. */
@@ -102,17 +102,17 @@ export class ShareRunner implements Runner {
   #timer: Timer | undefined;
 
   constructor(private readonly options: ShareRunnerOptions) {
-    const { core, log, router, sendDeadLetter, timers, image } = options;
-    this.#shard = new CoordinatorShard<ShareShard, ShareRecord>({
+    const { shard, log, router, sendDeadLetter, timers, image } = options;
+    this.#runtime = new CoordinatorRuntime<ShareShard, ShareRecord>({
       ...options,
       codec: SHARE_RECORDS,
       longestPauseMs: LONGEST_PAUSE_MS,
       hooks: { written: (records) => this.#written(records) },
     });
-    this.#writes = new SteadyWrites({ shard: this.#shard, log, timers, onRetried: () => this.#turnSoon() });
+    this.#writes = new SteadyWrites({ runtime: this.#runtime, log, timers, onRetried: () => this.#turnSoon() });
     this.#lookup = new RecordLookup(router);
     this.#deadLetters = new DeadLetters({
-      core,
+      shard,
       lookup: this.#lookup,
       send: sendDeadLetter,
       timers,
@@ -124,12 +124,12 @@ export class ShareRunner implements Runner {
     });
   }
 
-  get core(): ShareShard {
-    return this.options.core;
+  get shard(): ShareShard {
+    return this.options.shard;
   }
 
   get size(): number {
-    return this.core.size;
+    return this.shard.size;
   }
 
   get consumers(): number {
@@ -138,12 +138,12 @@ export class ShareRunner implements Runner {
 
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#loadedEndOffset = this.options.log.logEndOffset;
-    this.#shard.start(removed);
+    this.#runtime.start(removed);
     this.#deadLetters.look();
   }
 
   metadataChanged(changes: ImageChanges): void {
-    this.#shard.metadataChanged(changes);
+    this.#runtime.metadataChanged(changes);
     // Dead letters of copied groups wait for the promotion of their topics.
     const isPromoted = changes.changedTopics.some(
       ({ topic, previous }) => previous !== undefined && isMirror(previous) && !isMirror(topic),
@@ -157,12 +157,12 @@ export class ShareRunner implements Runner {
   }
 
   advance(): void {
-    this.#shard.advance();
+    this.#runtime.advance();
   }
 
   stop(error: BarnabasError): void {
-    if (this.#shard.stopped !== undefined) return;
-    this.#shard.stop(error);
+    if (this.#runtime.stopped !== undefined) return;
+    this.#runtime.stop(error);
     this.#writes.stop();
     this.#timer?.cancel();
     this.#nextTurn?.cancel();
@@ -174,17 +174,17 @@ export class ShareRunner implements Runner {
     this.#consumers.clear();
   }
 
-  /** Rejects with what the core refuses, and with what coordinator-shard.ts says. */
-  request<T>(decide: (core: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>): Promise<T> {
-    return this.#shard.committed(this.#shard.decide(decide));
+  /** Rejects with what the shard refuses, and with what coordinator-runtime.ts says. */
+  request<T>(decide: (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>): Promise<T> {
+    return this.#runtime.committed(this.#runtime.decide(decide));
   }
 
   // --- consumers ---
 
   async join(request: JoinRequest, consumer: ShareConsumer): Promise<ShareMember> {
-    await this.request((core, _now, image) => core.join(request, image));
-    if (this.#shard.stopped !== undefined) throw this.#shard.stopped;
-    const member = this.core.admit(request, this.options.image());
+    await this.request((shard, _now, image) => shard.join(request, image));
+    if (this.#runtime.stopped !== undefined) throw this.#runtime.stopped;
+    const member = this.shard.admit(request, this.options.image());
     this.#consumers.set(member, consumer);
     this.#follow(request.groupId);
     return member;
@@ -195,12 +195,12 @@ export class ShareRunner implements Runner {
     // What it has acknowledged comes before what it has not.
     if (this.#writes.isPaused) this.#writes.retry();
     // Where this cannot be written, its locks end by time.
-    this.#writes.decide((core, now) => core.leave(groupId, member.memberId, isBroken, now));
+    this.#writes.decide((shard, now) => shard.leave(groupId, member.memberId, isBroken, now));
     this.#follow(groupId);
   }
 
   async acknowledge(groupId: string, member: ShareMember, request: Acknowledgement): Promise<readonly number[]> {
-    const answer = this.#writes.request((core, now) => core.acknowledge(groupId, member.memberId, request, now));
+    const answer = this.#writes.request((shard, now) => shard.acknowledge(groupId, member.memberId, request, now));
     this.#turnSoon(request.offsets.length >= member.maxRecords);
     const refused = await answer;
     this.options.metrics.acknowledged(request.type, request.offsets.length - refused.length);
@@ -222,13 +222,13 @@ export class ShareRunner implements Runner {
   // --- what is read ---
 
   #followAll(): void {
-    const groups = [...this.core.groups()].filter(({ members }) => members.size > 0);
+    const groups = [...this.shard.groups()].filter(({ members }) => members.size > 0);
     for (const { groupId } of groups) this.#follow(groupId);
   }
 
   /** Reads what the group's consumers want, and nothing else. */
   #follow(groupId: string): void {
-    const group = this.core.group(groupId);
+    const group = this.shard.group(groupId);
     const wanted = group?.wanted() ?? new Set();
     for (const [partition, reading] of this.#readings) {
       if (partition.place.groupId !== groupId) continue;
@@ -256,7 +256,7 @@ export class ShareRunner implements Runner {
 
   /** The group has another isolation than what is read for it. */
   #readsOtherwise(groupId: string): boolean {
-    const wanted = this.core.group(groupId)?.settings.readsUncommitted;
+    const wanted = this.shard.group(groupId)?.settings.readsUncommitted;
     return [...this.#readings.values()].some(
       ({ partition, readsUncommitted }) => partition.place.groupId === groupId && readsUncommitted !== wanted,
     );
@@ -267,7 +267,7 @@ export class ShareRunner implements Runner {
     if (topic === undefined) return;
     const reading = new PartitionReading(topic, partition, {
       router: this.options.router,
-      readsUncommitted: this.core.group(partition.place.groupId)?.settings.readsUncommitted ?? false,
+      readsUncommitted: this.shard.group(partition.place.groupId)?.settings.readsUncommitted ?? false,
       onData: () => this.#turnSoon(),
       onError: (error) => this.#readingFailed(reading, error),
     });
@@ -287,11 +287,11 @@ export class ShareRunner implements Runner {
         this.#endsOf([partition], 'earliest'),
         this.#endsOf([partition], 'latest'),
       ]);
-      await this.request((core) => core.within(partition.place, start, end));
+      await this.request((shard) => shard.within(partition.place, start, end));
     };
     const again = (): void => {
       this.options.timers.after(RETRY_MS, () => {
-        if (this.#shard.stopped === undefined) this.#follow(partition.place.groupId);
+        if (this.#runtime.stopped === undefined) this.#follow(partition.place.groupId);
       });
     };
     mend().then(again, again);
@@ -314,17 +314,17 @@ export class ShareRunner implements Runner {
           return partitions.map(({ place }, at) => ({ ...place, startOffset: offsets[at] ?? 0 }));
         }),
       );
-      await this.request((core) => core.start(starts.flat()));
+      await this.request((shard) => shard.start(starts.flat()));
     };
     begin().then(
       () => {
         this.#starting.delete(groupId);
-        if (this.#shard.stopped === undefined) this.#follow(groupId);
+        if (this.#runtime.stopped === undefined) this.#follow(groupId);
       },
       () => {
         this.#starting.delete(groupId);
         this.options.timers.after(RETRY_MS, () => {
-          if (this.#shard.stopped === undefined) this.#follow(groupId);
+          if (this.#runtime.stopped === undefined) this.#follow(groupId);
         });
       },
     );
@@ -379,13 +379,13 @@ export class ShareRunner implements Runner {
     this.#nextTurn?.cancel();
     this.#nextTurn = undefined;
     this.#turnedAtMs = this.options.clock.monotonic();
-    if (this.#shard.stopped === undefined) this.#shard.guarded(() => this.#turn());
+    if (this.#runtime.stopped === undefined) this.#runtime.guarded(() => this.#turn());
   }
 
   #turn(): void {
     const now = nowOf(this.options.clock);
     if (this.#dueAt(now) <= now.monotonicMs) {
-      if (!this.#writes.isPaused) this.#writes.decide((core) => core.expire(now));
+      if (!this.#writes.isPaused) this.#writes.decide((shard) => shard.expire(now));
       this.#forgetAbandoned();
       for (const reading of this.#readings.values()) {
         this.#prepare(reading, now);
@@ -408,9 +408,10 @@ export class ShareRunner implements Runner {
   #dispatch(groupId: string): void {
     let deliveries: readonly Delivery[] = [];
     const { highWatermark, logEndOffset } = this.options.log;
-    for (const partition of this.core.group(groupId)?.partitions() ?? []) partition.settle(highWatermark, logEndOffset);
-    this.#writes.decide((core, now) => {
-      const decision = core.dispatch(groupId, now);
+    for (const partition of this.shard.group(groupId)?.partitions() ?? [])
+      partition.settle(highWatermark, logEndOffset);
+    this.#writes.decide((shard, now) => {
+      const decision = shard.dispatch(groupId, now);
       deliveries = decision.response;
       return decision;
     });
@@ -443,17 +444,20 @@ export class ShareRunner implements Runner {
       if (record === undefined) missing.push(offset);
       else records.set(offset, record);
     }
-    await this.#shard.committed({ kind: 'answer', response: undefined, endOffset, wrote: false }, { isPatient: true });
+    await this.#runtime.committed(
+      { kind: 'answer', response: undefined, endOffset, wrote: false },
+      { isPatient: true },
+    );
     if (missing.length > 0) {
       const found = await this.#lookup.find(this.#lookupPlace(partition), missing);
       for (const [offset, record] of found) records.set(offset, record);
       const gone = missing.filter((offset) => !found.has(offset));
-      if (gone.length > 0) await this.#writes.request((core) => core.buried(partition.place, gone));
+      if (gone.length > 0) await this.#writes.request((shard) => shard.buried(partition.place, gone));
     }
     const consumer = this.#consumers.get(member);
     if (consumer === undefined || records.size === 0) return;
     // Locks begin when the records leave; what is not this consumer's any more stays here.
-    const { recordLockDurationMs } = this.core.group(partition.place.groupId)?.settings ?? { recordLockDurationMs: 0 };
+    const { recordLockDurationMs } = this.shard.group(partition.place.groupId)?.settings ?? { recordLockDurationMs: 0 };
     const lockedUntilMs = this.options.clock.monotonic() + recordLockDurationMs;
     const shared = entries.flatMap((entry): v1.SharedRecord[] => {
       const [record, deliveryCount = 0] = [records.get(entry.offset), counts.get(entry.offset)];
@@ -518,7 +522,7 @@ export class ShareRunner implements Runner {
   }
 
   #ordersByKey(groupId: string): boolean {
-    return this.core.group(groupId)?.settings.ordersByKey ?? true;
+    return this.shard.group(groupId)?.settings.ordersByKey ?? true;
   }
 
   #lookupPlace({ place: { topicId, partition } }: SharePartition) {
@@ -538,7 +542,7 @@ export class ShareRunner implements Runner {
   }
 
   #dueAt(now: Now): number {
-    let at = this.core.dueAt(now, PREPARE_MS);
+    let at = this.shard.dueAt(now, PREPARE_MS);
     for (const { firstLockEndMs } of this.#abandoned) at = Math.min(at, firstLockEndMs);
     return at;
   }

@@ -2,7 +2,7 @@
  * barnabas.v1.ShareService for the share groups that this broker coordinates. Calls arrive here when a node has passed
  * them on (RoutedShares of @barnabas/subscribe).
  *
- * Errors travel in the answers: those of share/core, coordinator-shard.ts and coordinator.ts.
+ * Errors travel in the answers: those of share/core, coordinator-runtime.ts and coordinator.ts.
  */
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client';
@@ -44,7 +44,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
     alterShareGroupConfig: async ({ groupId, config = v1.ShareGroupSettings.create() }) => ({
       error: await refusal(async () => {
         const runner = await now().runnerFor(groupId);
-        await runner.request((core, _now, image) => core.alterConfig(groupId, config, image));
+        await runner.request((shard, _now, image) => shard.alterConfig(groupId, config, image));
       }),
     }),
     deleteShareGroups: async ({ groupIds }) => ({
@@ -53,7 +53,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
           groupId,
           error: await refusal(async () => {
             const runner = await now().runnerFor(groupId);
-            await runner.request((core) => core.delete(groupId));
+            await runner.request((shard) => shard.delete(groupId));
           }),
         })),
       ),
@@ -62,7 +62,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       try {
         const coordinator = now();
         const runner = await coordinator.runnerFor(groupId);
-        const state = await runner.request((core) => core.readState(groupId));
+        const state = await runner.request((shard) => shard.readState(groupId));
         return { state: stateToProto(state, coordinator), error: undefined };
       } catch (error) {
         return { state: undefined, error: errorOf(error) };
@@ -73,7 +73,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
         const coordinator = now();
         const written = stateFromProto(state, coordinator);
         const runner = await coordinator.runnerFor(state.groupId);
-        await runner.request((core, _now, image) => core.writeState(written, image));
+        await runner.request((shard, _now, image) => shard.writeState(written, image));
       }),
     }),
   };
@@ -96,10 +96,11 @@ async function refusal(run: () => Promise<void>): Promise<v1.Error | undefined> 
 async function list(coordinator: ShareCoordinator): Promise<v1.ListShareGroupsResponse> {
   const groups: v1.ListedShareGroup[] = [];
   const errors: v1.Error[] = [];
-  for (const shard of coordinator.runners()) {
-    if (shard.kind === 'none') errors.push(errorOf(shard.error));
+  for (const running of coordinator.runners()) {
+    if (running.kind === 'none') errors.push(errorOf(running.error));
     else
-      for (const { groupId, members } of shard.runner.core.groups()) groups.push({ groupId, consumers: members.size });
+      for (const { groupId, members } of running.runner.shard.groups())
+        groups.push({ groupId, consumers: members.size });
   }
   return { groups, errors };
 }
@@ -108,7 +109,7 @@ async function alter(request: v1.AlterShareGroupOffsetsRequest, coordinator: Sha
   const { groupId, offsets } = request;
   const starts = offsets.map((start) => checkedStart(start, coordinator));
   const runner = await coordinator.runnerFor(groupId);
-  await runner.request((core) => core.alterOffsets(groupId, starts));
+  await runner.request((shard) => shard.alterOffsets(groupId, starts));
 }
 
 function checkedStart({ topic, partition, startOffset }: v1.ShareGroupOffset, { image }: ShareCoordinator) {
@@ -148,7 +149,7 @@ async function describe(
 ): Promise<v1.DescribedShareGroup> {
   try {
     const runner = await coordinator.runnerFor(groupId);
-    const group = await runner.request((core) => core.describe(groupId));
+    const group = await runner.request((shard) => shard.describe(groupId));
     return {
       groupId,
       coordinatorId: coordinator.nodeId,

@@ -137,7 +137,7 @@ export class ShareSession implements ShareConsumer {
     if (this.#isStarted || this.#running === undefined) return;
     this.#isStarted = true;
     const { groupId, runner } = this.#running;
-    const recordLockDurationMs = runner.core.group(groupId)?.settings.recordLockDurationMs ?? 0;
+    const recordLockDurationMs = runner.shard.group(groupId)?.settings.recordLockDurationMs ?? 0;
     this.stream.write({
       response: { $case: 'started', started: { memberId: this.#memberId, recordLockDurationMs } },
     });

@@ -1,4 +1,4 @@
-/** Records of the log as share groups use them: what consumers are sent, and what the core needs to know. */
+/** Records of the log as share groups use them: what consumers are sent, and what the shard needs to know. */
 import { murmur2, toPositive } from '@barnabas/client';
 import { DELIVER_AT_HEADER, consumedRecords } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';

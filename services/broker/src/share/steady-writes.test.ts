@@ -2,7 +2,7 @@
 import { VirtualTime } from '@barnabas/common';
 import { emptyImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { CoordinatorShard } from '../coordinator/coordinator-shard.js';
+import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import { FakePartition } from '../group/test-kit/fake-partition.js';
 import { DEFAULT_SHARE_SETTINGS, ShareShard } from './core/index.js';
 import type { ShareRecord } from './core/index.js';
@@ -19,9 +19,9 @@ function group() {
   const time = new VirtualTime();
   const state = new FakePartition();
   const log = state.lead();
-  const core = new ShareShard(DEFAULT_SHARE_SETTINGS);
-  const shard = new CoordinatorShard<ShareShard, ShareRecord>({
-    core,
+  const shard = new ShareShard(DEFAULT_SHARE_SETTINGS);
+  const runtime = new CoordinatorRuntime<ShareShard, ShareRecord>({
+    shard,
     log,
     codec: SHARE_RECORDS,
     hooks: {},
@@ -35,22 +35,22 @@ function group() {
       throw fault;
     },
   });
-  log.listen({ onHighWatermark: () => shard.advance(), onUnavailable: (error) => shard.stop(error) });
+  log.listen({ onHighWatermark: () => runtime.advance(), onUnavailable: (error) => runtime.stop(error) });
   const writes: SteadyWrites = new SteadyWrites({
-    shard,
+    runtime,
     log,
     timers: time,
     onRetried: () => void writes.decide((asked, now) => asked.expire(now)),
   });
   const settings = v1.ShareGroupSettings.create({ recordLockDurationMs: LOCK_MS, deliveryCountLimit: 3 });
-  shard.decide(() => ({
+  runtime.decide(() => ({
     records: [
       { type: 'group', groupId: 'g', value: { settings, config: undefined } },
       { type: 'partition', ...PLACE, value: { startOffset: 0 } },
     ],
     response: undefined,
   }));
-  const partition = core.group('g')?.partition('t', 0);
+  const partition = shard.group('g')?.partition('t', 0);
   const member = {
     memberId: 'm',
     clientId: '',
@@ -61,7 +61,7 @@ function group() {
     holdMs: Infinity,
     held: new Set<Entry>(),
   };
-  core.group('g')?.members.set('m', member);
+  shard.group('g')?.members.set('m', member);
   partition?.begin();
   const record = { timestampMs: 0, keyHash: -1, deliverAtMs: 0, expiresAtMs: Infinity };
   partition?.offer(
@@ -69,13 +69,13 @@ function group() {
     2,
     0,
   );
-  shard.decide((asked, now) => asked.dispatch('g', now));
+  runtime.decide((asked, now) => asked.dispatch('g', now));
   for (const entry of member.held) entry.partition.renew(entry, LOCK_MS);
   const acknowledge = (type: v1.AcknowledgeType): Promise<number[]> =>
     writes.request((asked, now) =>
       asked.acknowledge('g', 'm', { topicId: 't', partition: 0, offsets: [0], type, reason: '' }, now),
     );
-  return { time, state, core, shard, writes, partition, acknowledge };
+  return { time, state, shard, runtime, writes, partition, acknowledge };
 }
 
 const lacksReplicas = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
@@ -107,10 +107,10 @@ test('what is written is answered when it is committed, however long that takes'
 });
 
 test('what waits ends with the coordinator', async () => {
-  const { state, shard, writes, acknowledge } = group();
+  const { state, runtime, writes, acknowledge } = group();
   state.refusal = lacksReplicas;
   const released = acknowledge(v1.AcknowledgeType.RELEASE);
-  shard.stop(new BarnabasError('NOT_COORDINATOR', 'another leads'));
+  runtime.stop(new BarnabasError('NOT_COORDINATOR', 'another leads'));
   writes.stop();
   await expect(released).rejects.toMatchObject({ errorName: 'NOT_COORDINATOR' });
 });

@@ -12,15 +12,15 @@ import { deferred } from '@barnabas/common';
 import type { Timer, Timers } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
-import type { CoordinatorShard } from '../coordinator/coordinator-shard.js';
-import type { Now } from '../coordinator/core/coordinator-core.js';
+import type { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
+import type { Now } from '../coordinator/core/coordinator-shard.js';
 import type { Outcome } from '../coordinator/outcome.js';
 import type { ShareDecision, ShareRecord, ShareShard } from './core/index.js';
 
-type Decide<T> = (core: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>;
+type Decide<T> = (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>;
 
 export interface SteadyWritesOptions {
-  readonly shard: CoordinatorShard<ShareShard, ShareRecord>;
+  readonly runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
   readonly log: CoordinatorLog;
   readonly timers: Timers;
   /** The log may take records again, and has taken all that waited here. */
@@ -41,9 +41,9 @@ export class SteadyWrites {
     return this.#retry !== undefined;
   }
 
-  /** Decides again until it is written, then waits until it is committed. Rejects with what the core refuses, and when the coordinator moves. */
+  /** Decides again until it is written, then waits until it is committed. Rejects with what the shard refuses, and when the coordinator moves. */
   async request<T>(decide: Decide<T>): Promise<T> {
-    const { shard } = this.options;
+    const { runtime } = this.options;
     let outcome = this.decide(decide);
     if (outcome === undefined) {
       const written = deferred<Outcome<T>>();
@@ -54,22 +54,22 @@ export class SteadyWrites {
       });
       outcome = await written.promise;
     }
-    return shard.committed(outcome, { isPatient: true });
+    return runtime.committed(outcome, { isPatient: true });
   }
 
   /** Undefined: the log takes nothing now, and nothing has changed. */
   decide<T>(decide: Decide<T>): Outcome<T> | undefined {
-    const { shard, log } = this.options;
+    const { runtime, log } = this.options;
     const { logEndOffset } = log;
-    const outcome = shard.decide(decide);
+    const outcome = runtime.decide(decide);
     // Of a decision that is written in part, the same question would get another answer.
     const isRefused =
       outcome.kind === 'failed' &&
       outcome.error.errorName === 'COORDINATOR_NOT_AVAILABLE' &&
-      shard.stopped === undefined &&
+      runtime.stopped === undefined &&
       log.logEndOffset === logEndOffset;
     if (!isRefused) return outcome;
-    this.#retry ??= this.options.timers.after(RETRY_MS, () => shard.guarded(() => this.retry()));
+    this.#retry ??= this.options.timers.after(RETRY_MS, () => runtime.guarded(() => this.retry()));
     return undefined;
   }
 

@@ -1,5 +1,5 @@
 /**
- * The transaction coordinator of a broker: the core of transactions (transaction/core) on the partitions of
+ * The transaction coordinator of a broker: the shard of transactions (transaction/core) on the partitions of
  * __transaction_state that it leads (coordinator/coordinator.ts).
  *
  * Serves nothing while the cluster's transaction.version is 0: a broker of an earlier release would take what
@@ -15,7 +15,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import type { CoordinatorOptions, ShardPlace } from '../coordinator/coordinator.js';
-import { loadCore } from '../coordinator/shard-loader.js';
+import { loadShard } from '../coordinator/shard-loader.js';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import { TransactionShard } from './core/index.js';
 import type { TransactionSettings } from './core/index.js';
@@ -49,11 +49,11 @@ export class TransactionCoordinator extends Coordinator<TransactionRunner> {
 
   protected async load(log: CoordinatorLog, place: ShardPlace): Promise<TransactionRunner | undefined> {
     const { settings, clock, timers } = this.options;
-    const core = new TransactionShard(settings);
-    if (!(await loadCore(core, { log, codec: TRANSACTION_RECORDS, clock, timers, isOver: place.isOver }))) {
+    const shard = new TransactionShard(settings);
+    if (!(await loadShard(shard, { log, codec: TRANSACTION_RECORDS, clock, timers, isOver: place.isOver }))) {
       return undefined;
     }
-    return new TransactionRunner({ ...this.options, core, log, leaderEpoch: place.leaderEpoch });
+    return new TransactionRunner({ ...this.options, shard, log, leaderEpoch: place.leaderEpoch });
   }
 
   protected tookToLoad(): void {}

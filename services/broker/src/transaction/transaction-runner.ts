@@ -16,9 +16,9 @@ import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata
 import { BarnabasError, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
-import { CoordinatorShard } from '../coordinator/coordinator-shard.js';
+import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
-import type { Now, RecordCodec } from '../coordinator/core/coordinator-core.js';
+import type { Now, RecordCodec } from '../coordinator/core/coordinator-shard.js';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import { decodeTransactionRecord, encodeTransactionRecord, endingOf } from './core/index.js';
 import type {
@@ -40,7 +40,7 @@ export const TRANSACTION_RECORDS: RecordCodec<TransactionRecord> = {
 };
 
 export interface TransactionRunnerOptions {
-  readonly core: TransactionShard;
+  readonly shard: TransactionShard;
   readonly log: CoordinatorLog;
   readonly leaderEpoch: number;
   readonly commitTimeoutMs: number;
@@ -54,7 +54,7 @@ export interface TransactionRunnerOptions {
   readonly onFault: (fault: Error) => void;
 }
 
-/** The core is called at least this often. */
+/** The shard is called at least this often. */
 const LONGEST_PAUSE_MS = 10_000;
 /** Before parts that have not answered are told again. */
 const PAUSE = { minMs: 50, maxMs: 5_000 };
@@ -62,12 +62,12 @@ const PAUSE = { minMs: 50, maxMs: 5_000 };
 const SETTLE_MS = 1_000;
 
 export class TransactionRunner implements Runner {
-  readonly #shard: CoordinatorShard<TransactionShard, TransactionRecord>;
+  readonly #runtime: CoordinatorRuntime<TransactionShard, TransactionRecord>;
   /** Transactional ids whose parts are being told, and what waits for the end of that. */
   readonly #endings = new Map<string, Deferred<void>>();
 
   constructor(private readonly options: TransactionRunnerOptions) {
-    this.#shard = new CoordinatorShard<TransactionShard, TransactionRecord>({
+    this.#runtime = new CoordinatorRuntime<TransactionShard, TransactionRecord>({
       ...options,
       codec: TRANSACTION_RECORDS,
       longestPauseMs: LONGEST_PAUSE_MS,
@@ -76,7 +76,7 @@ export class TransactionRunner implements Runner {
   }
 
   get size(): number {
-    return this.options.core.size;
+    return this.options.shard.size;
   }
 
   /** Transactions that are decided and not told everywhere. */
@@ -84,31 +84,31 @@ export class TransactionRunner implements Runner {
     return this.#endings.size;
   }
 
-  get core(): TransactionShard {
-    return this.options.core;
+  get shard(): TransactionShard {
+    return this.options.shard;
   }
 
   start(removed: ReadonlyMap<string, TopicImage>): void {
-    this.#shard.start(removed);
-    for (const ending of [...this.core.endings()]) this.#end(ending);
+    this.#runtime.start(removed);
+    for (const ending of [...this.shard.endings()]) this.#end(ending);
   }
 
   metadataChanged(changes: ImageChanges): void {
-    this.#shard.metadataChanged(changes);
+    this.#runtime.metadataChanged(changes);
   }
 
   advance(): void {
-    this.#shard.advance();
+    this.#runtime.advance();
   }
 
   stop(error: BarnabasError): void {
-    this.#shard.stop(error);
+    this.#runtime.stop(error);
     for (const waiting of this.#endings.values()) waiting.reject(error);
     this.#endings.clear();
   }
 
-  request<T>(decide: (core: TransactionShard, now: Now, image: MetadataImage) => TransactionDecision<T>): Promise<T> {
-    return this.#shard.committed(this.#shard.decide(decide));
+  request<T>(decide: (shard: TransactionShard, now: Now, image: MetadataImage) => TransactionDecision<T>): Promise<T> {
+    return this.#runtime.committed(this.#runtime.decide(decide));
   }
 
   /** Begins a producer, once the transaction of the one before it has ended. */
@@ -117,7 +117,7 @@ export class TransactionRunner implements Runner {
     const deadline = clock.monotonic() + timeoutMs;
     let freshId: number | undefined;
     for (;;) {
-      const answer = await this.request((core, now) => core.init(request, freshId, now));
+      const answer = await this.request((shard, now) => shard.init(request, freshId, now));
       if (answer.kind === 'ready') return answer;
       if (answer.kind === 'needs-id') freshId = await nextProducerId();
       else if (!(await this.#settled(request.transactionalId, deadline - clock.monotonic()))) {
@@ -131,13 +131,13 @@ export class TransactionRunner implements Runner {
 
   /** Decides, and gives the parts a moment to hear of it. */
   async end(request: EndRequest): Promise<ProducerIdentity & { readonly isTold: boolean }> {
-    const next = await this.request((core, now) => core.end(request, now));
+    const next = await this.request((shard, now) => shard.end(request, now));
     return { ...next, isTold: await this.#settled(request.transactionalId, SETTLE_MS) };
   }
 
   /** As `end`, for a client that sends the state of a prepared transaction. */
   async complete(transactionalId: string, state: string): Promise<boolean | undefined> {
-    const committed = await this.request((core, now) => core.complete(transactionalId, state, now));
+    const committed = await this.request((shard, now) => shard.complete(transactionalId, state, now));
     await this.#settled(transactionalId, SETTLE_MS);
     return committed;
   }
@@ -193,19 +193,19 @@ export class TransactionRunner implements Runner {
       left = told.left;
       kept.push(...told.kept);
       keptGroups.push(...told.keptGroups);
-      if (this.#shard.stopped !== undefined) throw this.#shard.stopped;
+      if (this.#runtime.stopped !== undefined) throw this.#runtime.stopped;
       if (left !== undefined) await this.#pause(attempt);
     }
-    this.#shard.learn((core, now) => core.told(ending, { kept, keptGroups }, now));
+    this.#runtime.learn((shard, now) => shard.told(ending, { kept, keptGroups }, now));
   }
 
   async #whenCommitted(endOffset: number): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#shard.committed({ kind: 'answer', response: undefined, endOffset, wrote: true });
+        return await this.#runtime.committed({ kind: 'answer', response: undefined, endOffset, wrote: true });
       } catch (error) {
         // Late is not lost: it may be committed yet.
-        if (this.#shard.stopped !== undefined || !(error instanceof BarnabasError)) throw error;
+        if (this.#runtime.stopped !== undefined || !(error instanceof BarnabasError)) throw error;
         await this.#pause(attempt);
       }
     }
@@ -215,7 +215,7 @@ export class TransactionRunner implements Runner {
     const over = deferred<void>();
     this.options.timers.after(growingPauseMs(PAUSE, attempt), () => over.resolve());
     await over.promise;
-    const { stopped } = this.#shard;
+    const { stopped } = this.#runtime;
     if (stopped !== undefined) throw stopped;
   }
 }

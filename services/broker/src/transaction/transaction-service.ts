@@ -2,7 +2,7 @@
  * barnabas.v1.TransactionService of a broker, for the transactional ids that it coordinates, and what brokers
  * say to each other of transactions (TransactionParticipantService).
  *
- * Errors travel in the answers: those of transaction/core, coordinator-shard.ts and coordinator.ts;
+ * Errors travel in the answers: those of transaction/core, coordinator-runtime.ts and coordinator.ts;
  * UNSUPPORTED_VERSION while transaction.version is 0.
  */
 import { InvariantError } from '@barnabas/common';
@@ -59,7 +59,7 @@ export function transactionServices(
         const { coordinator } = now();
         const runner = await coordinator.runnerFor(request.transactionalId);
         checkPreparedVersion(coordinator.image.features);
-        return { state: await runner.request((core, at) => core.prepare(request, at)), error: undefined };
+        return { state: await runner.request((shard, at) => shard.prepare(request, at)), error: undefined };
       }),
     completeTransaction: ({ transactionalId, state }) =>
       refusable<{ committed: boolean | undefined }>({ committed: undefined }, async () => {
@@ -80,7 +80,7 @@ export function transactionServices(
       refusable({}, async () => {
         const runner = await now().coordinator.runnerFor(request.transactionalId);
         const partitions = fromGroupTopicPartitions(request.partitions);
-        await runner.request((core, at, image) => core.add({ ...request, partitions }, at, image));
+        await runner.request((shard, at, image) => shard.add({ ...request, partitions }, at, image));
         return { error: undefined };
       }),
     endParts: (request) => endParts(request, now()),
@@ -150,10 +150,10 @@ async function expire(
   { coordinator }: Transactions,
 ): Promise<internal.ExpireTransactionsResponse> {
   const left = await Promise.all(
-    coordinator.runners().map(async (shard) => {
-      if (shard.kind === 'none') return [];
+    coordinator.runners().map(async (running) => {
+      if (running.kind === 'none') return [];
       try {
-        return await shard.runner.request((core, now) => core.expire(open, now));
+        return await running.runner.request((shard, now) => shard.expire(open, now));
       } catch (error) {
         if (error instanceof InvariantError) throw error;
         return [];
@@ -169,10 +169,10 @@ async function list(
 ): Promise<v1.ListTransactionsResponse> {
   const errors: ErrorMessage[] = [];
   const found = await Promise.all(
-    coordinator.runners().map(async (shard): Promise<readonly TransactionDescription[]> => {
+    coordinator.runners().map(async (running): Promise<readonly TransactionDescription[]> => {
       try {
-        if (shard.kind === 'none') throw shard.error;
-        return await shard.runner.request((core) => core.list());
+        if (running.kind === 'none') throw running.error;
+        return await running.runner.request((shard) => shard.list());
       } catch (error) {
         errors.push(errorOf(error));
         return [];
@@ -199,7 +199,7 @@ async function list(
 async function describe(transactionalId: string, { coordinator }: Transactions): Promise<v1.DescribedTransaction> {
   try {
     const runner = await coordinator.runnerFor(transactionalId);
-    const found = await runner.request((core) => core.describe(transactionalId));
+    const found = await runner.request((shard) => shard.describe(transactionalId));
     const { producerId, producerEpoch, timeoutMs, startedMs, state, prepared, beganEpoch } = found;
     const partitions = allPartitions(found).flatMap(({ topicId, partitions: numbers }) => {
       const topic = coordinator.image.topics.withId(topicId)?.name ?? '';
@@ -250,7 +250,7 @@ async function abort(
 ): Promise<v1.AbortTransactionResponse> {
   if (at === undefined) {
     const runner = await coordinator.runnerFor(transactionalId);
-    await runner.request((core, now) => core.abort(transactionalId, now));
+    await runner.request((shard, now) => shard.abort(transactionalId, now));
     return { error: undefined };
   }
   const partition = lookup.partition(at);

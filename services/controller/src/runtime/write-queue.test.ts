@@ -183,7 +183,7 @@ test('a request that waited past its deadline is not carried out', async () => {
   expect(names(timeline.latest)).toBe('a');
 });
 
-test('a flood is refused at the door', async () => {
+test('a flood is refused on arrival', async () => {
   const first = submit('a');
   await outcomes(first);
   const flood = Array.from({ length: 20_000 }, (_, index) => submit(`t${index}`));

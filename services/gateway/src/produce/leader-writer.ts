@@ -1,6 +1,6 @@
 /**
- * What the front door writes through at a gateway: finished batches go to the leaders of their partitions through
- * lanes that keep their order; records go to the queues of their caller, which choose partitions and make batches.
+ * What the produce handler writes through at a gateway: finished batches go to the leaders of their partitions through
+ * senders that keep their order; records go to the queues of their caller, which choose partitions and make batches.
  * One writer serves one call or stream.
  *
  * Errors: INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST (a batch without a partition),
@@ -8,7 +8,7 @@
  * says that trying again does not mend.
  */
 import { callLeaders, ConditionalAppends, partitionForKey } from '@barnabas/client';
-import type { BatchForwarder, ClusterRouter, ForwardLane, TopicMetadata } from '@barnabas/client';
+import type { BatchForwarder, ClusterRouter, PartitionForwarder, TopicMetadata } from '@barnabas/client';
 import type { Clock } from '@barnabas/common';
 import { placeOf, toBatchRecord } from '@barnabas/log-service';
 import type { Receipt, WriteCondition, WritePort, Writer, WriteTerms } from '@barnabas/log-service';
@@ -41,7 +41,7 @@ const MAX_BATCH_BYTES = 15 * 1024 * 1024;
 class LeaderWriter implements Writer {
   readonly #parts: Parts;
   readonly #caller: Caller;
-  readonly #lanes = new Map<string, ForwardLane>();
+  readonly #senders = new Map<string, PartitionForwarder>();
   /** Topics that are being created: what comes for them waits its turn. */
   readonly #turns = new Map<string, Promise<void>>();
 
@@ -63,7 +63,7 @@ class LeaderWriter implements Writer {
         this.#appendInTransaction({ ...entry, partition, traceparent: terms.traceparent }, terms, timeoutMs, receipt);
         return;
       }
-      this.#lane(topic.name, partition, terms.acks)
+      this.#sender(topic.name, partition, terms.acks)
         .append(batches, timeoutMs, terms.condition, terms.traceparent)
         .then(
           (result) => receipt.answer({ kind: 'appended', ...result }),
@@ -164,13 +164,13 @@ class LeaderWriter implements Writer {
     this.#turns.set(topic, turn);
   }
 
-  #lane(topic: string, partition: number, acks: v1.Acks): ForwardLane {
+  #sender(topic: string, partition: number, acks: v1.Acks): PartitionForwarder {
     const key = `${acks}/${topic}/${partition}`;
-    let lane = this.#lanes.get(key);
-    if (lane === undefined) {
-      lane = this.#parts.forwarder.lane(topic, partition, acks);
-      this.#lanes.set(key, lane);
+    let sender = this.#senders.get(key);
+    if (sender === undefined) {
+      sender = this.#parts.forwarder.forPartition(topic, partition, acks);
+      this.#senders.set(key, sender);
     }
-    return lane;
+    return sender;
   }
 }

@@ -133,7 +133,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
     this.#forget();
   }
 
-  /** A batch that was given up stays in its lane until it comes back: without what it held. */
+  /** A batch that was given up stays in its sender until it comes back: without what it held. */
   #forget(): void {
     this.#waiting = [];
   }

@@ -5,7 +5,7 @@
  * Records of a caller for one partition are appended in the order in which they came. Which partition: the one that
  * the entry names, else the key's by Kafka's hash, else a sticky one. Queues go from one caller to the next when
  * nothing is left in them: brokers see no more producer ids than there are callers at once.
- * What the records take in memory is bounded at the door (write-budget.ts of log-service).
+ * What the records take in memory is bounded on arrival (write-budget.ts of log-service).
  */
 import { LingerQueue } from '@barnabas/client';
 import type { BatchForwarder, ClusterRouter, TopicMetadata } from '@barnabas/client';

@@ -1,11 +1,11 @@
 /**
- * Members of a group under misfortune, against a model of the coordinator: requests and answers are lost, late
+ * Members of a group under faults, against a model of the coordinator: requests and answers are lost, late
  * and come twice, members are removed, applications are slow to release, subscriptions change, memberships are
  * resumed while the old node still speaks. Judged by what applications were told:
  *
  *   MPT1  no two applications work on a partition, unless the group has removed one of them
  *   MPT2  an application is never given what it has already
- *   MPT4  once misfortune ends, every partition is worked on by exactly one, and all agree with the coordinator
+ *   MPT4  once faults end, every partition is worked on by exactly one, and all agree with the coordinator
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';

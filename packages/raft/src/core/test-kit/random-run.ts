@@ -1,5 +1,5 @@
 /**
- * A quorum under random misfortune, drawn from one seed: messages lost, doubled, late and out of order,
+ * A quorum under random faults, drawn from one seed: messages lost, doubled, late and out of order,
  * nodes cut off, crashes that lose what was not stored, disks that are gone for good, snapshots, slow
  * disks; and meanwhile members come and go, the lead is handed over, and some read by lease. After
  * every event the checker looks at everything; at the end all is healed, and the quorum must commit

@@ -6,14 +6,14 @@ import { present } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
 import type { BrokerProcess } from '../broker-process.js';
-import { describeBatch } from '../producer-lane.js';
-import type { LaneBatch } from '../producer-lane.js';
+import { describeBatch } from '../partition-writer.js';
+import type { PendingBatch } from '../partition-writer.js';
 import type { World } from '../world.js';
 
 export function observeAnswer(
   world: World,
   broker: BrokerProcess,
-  requests: ReadonlyMap<number, readonly LaneBatch[]>,
+  requests: ReadonlyMap<number, readonly PendingBatch[]>,
   { correlationId, response, error: refusal }: v1.ProduceStreamResponse,
 ): void {
   const batches = present(requests.get(correlationId), 'the request of an answer', { correlationId });
@@ -25,27 +25,27 @@ export function observeAnswer(
   }
 }
 
-function acknowledged(world: World, broker: BrokerProcess, batch: LaneBatch, baseOffset: number): void {
-  const { lane, firstNumber, records } = batch;
-  const replica = broker.node?.driver.find(lane.topic.name, lane.partition);
+function acknowledged(world: World, broker: BrokerProcess, batch: PendingBatch, baseOffset: number): void {
+  const { writer, firstNumber, records } = batch;
+  const replica = broker.node?.driver.find(writer.topic.name, writer.partition);
   if (replica === undefined)
-    throw new Violation('answers', 'a batch of no partition was acknowledged', { lane: lane.name });
+    throw new Violation('answers', 'a batch of no partition was acknowledged', { topicPartition: writer.name });
   world.trace.note(`  acknowledged ${describeBatch(batch)} at ${baseOffset}`);
   world.tally.count('batches acknowledged');
   const endOffset = baseOffset + records;
   if (baseOffset < 0 || endOffset > replica.stableEndOffset) {
     throw new Violation('answers', 'a batch was acknowledged before it was stable', {
-      lane: lane.name,
+      topicPartition: writer.name,
       baseOffset,
       endOffset,
       stableEndOffset: replica.stableEndOffset,
     });
   }
-  const partition = world.history.spokenOf(replica.topicId, lane.partition);
+  const partition = world.history.spokenOf(replica.topicId, writer.partition);
   if (partition === undefined) return;
   if (endOffset <= partition.toldEndOffset) world.tally.count('batches acknowledged again');
   for (let index = 0; index < records; index++) {
-    const mark = { session: lane.session.id, lane: lane.name, number: firstNumber + index };
+    const mark = { session: writer.session.id, topicPartition: writer.name, number: firstNumber + index };
     world.history.told(partition, baseOffset + index, mark);
   }
 }

@@ -22,11 +22,12 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
   const driver = broker.node?.driver;
   const replica = driver?.find(partition.plan.name, partition.partition);
   if (driver === undefined || replica === undefined) {
-    throw new Violation('progress', 'a partition is missing at the end', { partition: partition.lane });
+    throw new Violation('progress', 'a partition is missing at the end', { partition: partition.topicPartition });
   }
   const log = await driver.openLog(replica);
   const { corruption } = await log.verify();
-  if (corruption !== undefined) throw new Violation('audit', corruption.message, { partition: partition.lane });
+  if (corruption !== undefined)
+    throw new Violation('audit', corruption.message, { partition: partition.topicPartition });
   const order = new NumbersInOrder(world.history);
   // Batches above the high watermark are left out: no client was told of them. A connection that broke may leave some.
   const maxOffset = replica.highWatermark;
@@ -44,7 +45,10 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
       throw new Violation('dense', 'a read ends elsewhere than its batches', { position, nextOffset });
   }
   if (position < toldEndOffset) {
-    throw new Violation('durable', 'what was told is missing at the end', { partition: partition.lane, position });
+    throw new Violation('durable', 'what was told is missing at the end', {
+      partition: partition.topicPartition,
+      position,
+    });
   }
 }
 
@@ -58,7 +62,7 @@ function auditBatch(
 ): number {
   if (header.baseOffset > position || records.length !== header.lastOffsetDelta + 1) {
     throw new Violation('dense', 'a batch does not follow the one before', {
-      partition: partition.lane,
+      partition: partition.topicPartition,
       position,
       baseOffset: header.baseOffset,
     });
@@ -68,7 +72,7 @@ function auditBatch(
     const known = partition.at(offset);
     if (known !== undefined && nameOf(known) !== nameOf(mark)) {
       throw new Violation('audit', 'the log has another record than was told', {
-        partition: partition.lane,
+        partition: partition.topicPartition,
         offset,
         told: nameOf(known),
         found: nameOf(mark),

@@ -22,7 +22,7 @@ export class NumbersInOrder {
     if (last === undefined || mark.number === last + 1) return;
     if (partition.isRotten || (partition.hasLost && mark.number > last)) return;
     throw new Violation('order', 'the records of a producer do not stand in its order', {
-      partition: partition.lane,
+      partition: partition.topicPartition,
       offset,
       after: last,
       record: nameOf(mark),

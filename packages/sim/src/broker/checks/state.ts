@@ -103,7 +103,7 @@ export class StateCheck {
 
 function violation(check: string, what: string, partition: PartitionHistory, replica: ReplicaPartition): Violation {
   return new Violation(check, what, {
-    partition: partition.lane,
+    partition: partition.topicPartition,
     leaderEpoch: replica.leaderEpoch,
     logStartOffset: replica.logStartOffset,
     highWatermark: replica.highWatermark,

@@ -35,9 +35,9 @@ export class ClusterProducer {
   readonly #producer: Producer;
   /** Where it sends every other record to: a partition that is busy has something on its way at any time. */
   readonly #favourite: number;
-  /** By lane. */
+  /** By partition. */
   readonly #made = new Map<string, number>();
-  /** Lanes in which a record has failed. */
+  /** Partitions in which a record has failed. */
   readonly #uncertain = new Set<string>();
   #pending = 0;
   #isDone = false;
@@ -120,10 +120,10 @@ export class ClusterProducer {
   /** True if it was acknowledged. Never rejects. */
   async #send(topic: string, partition: number): Promise<boolean> {
     const { dice, tally } = this.around;
-    const lane = `${topic}-${partition}`;
-    const number = this.#made.get(lane) ?? 0;
-    this.#made.set(lane, number + 1);
-    const mark = markOf(this.session, this.#style.isIdempotent, lane, number);
+    const topicPartition = `${topic}-${partition}`;
+    const number = this.#made.get(topicPartition) ?? 0;
+    this.#made.set(topicPartition, number + 1);
+    const mark = markOf(this.session, this.#style.isIdempotent, topicPartition, number);
     const value = `${mark} ${'x'.repeat(dice.between(0, this.#style.maxPaddingBytes))}`;
     this.#pending += 1;
     try {
@@ -153,16 +153,16 @@ export class ClusterProducer {
     trace.note(`  ${this.name}: ${mark} failed: ${error.errorName} ${error.message}`);
     tally.count(`records failed with ${error.errorName}`);
     const plan = this.around.plan.topics.find(({ name }) => name === topic);
-    const lane = mark.slice(0, mark.lastIndexOf('/'));
-    const name = lane.slice(lane.indexOf('/') + 1);
+    const topicPartition = mark.slice(0, mark.lastIndexOf('/'));
+    const name = topicPartition.slice(topicPartition.indexOf('/') + 1);
     const mayLose =
       truth.deletable(name) > 0 ||
       truth.hasLost(name) ||
-      this.#uncertain.has(lane) ||
+      this.#uncertain.has(topicPartition) ||
       plan?.isMortal === true ||
       plan?.isRelaxed === true ||
       plan?.isUnclean === true;
-    this.#uncertain.add(lane);
+    this.#uncertain.add(topicPartition);
     // What may pass was tried until its time was up.
     const mayPass = error.retriable && error.action !== 'retry-briefly';
     if (mayPass || (mayLose && UNLUCKY.has(error.errorName))) return;

@@ -3,8 +3,8 @@ import { callContext, deadlinePassed, cancelledHere, notServed } from '@barnabas
 import type { OutgoingCall, Route } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import { ClientEnd, ServerEnd } from './ends.js';
-import { Lane } from './lane.js';
-import type { LaneParts, Parcel } from './lane.js';
+import { Pipe } from './pipe.js';
+import type { PipeParts, Parcel } from './pipe.js';
 
 /** A process that takes calls. */
 export interface Listener {
@@ -26,7 +26,7 @@ export interface Envelope {
 export interface CallParts {
   readonly client: { readonly name: string; readonly scope: Scope };
   readonly serverName: string;
-  readonly lane: Omit<LaneParts, 'from' | 'to' | 'what' | 'handOver' | 'onDrained'>;
+  readonly pipe: Omit<PipeParts, 'from' | 'to' | 'what' | 'handOver' | 'onDrained'>;
   readonly heard: (envelope: Envelope) => unknown;
   /** A parcel has come to the server's machine: returns the connection's process there, if it still listens. */
   readonly atServer: () => Listener | 'refusal' | 'silence';
@@ -39,8 +39,8 @@ export interface CallParts {
 export class Call {
   readonly client: ClientEnd;
   server: ServerEnd | undefined;
-  readonly toServer: Lane;
-  readonly toClient: Lane;
+  readonly toServer: Pipe;
+  readonly toClient: Pipe;
   #isClientOver = false;
   #isServerOver = false;
 
@@ -49,18 +49,18 @@ export class Call {
     private readonly parts: CallParts,
     request: unknown,
   ) {
-    const { client, serverName, lane } = parts;
+    const { client, serverName, pipe } = parts;
     const what = call.method.name;
-    this.toServer = new Lane({
-      ...lane,
+    this.toServer = new Pipe({
+      ...pipe,
       what,
       from: client.name,
       to: serverName,
       handOver: (parcel, taken) => this.#atServer(parcel, taken),
       onDrained: () => this.client.drained(),
     });
-    this.toClient = new Lane({
-      ...lane,
+    this.toClient = new Pipe({
+      ...pipe,
       what: `${what} answer`,
       from: serverName,
       to: client.name,

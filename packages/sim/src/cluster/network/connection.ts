@@ -28,7 +28,7 @@ export class Connection {
   constructor(
     readonly client: { readonly host: Host; readonly scope: Scope },
     readonly serverHost: Host,
-    private readonly parts: Pick<CallParts, 'lane' | 'heard'>,
+    private readonly parts: Pick<CallParts, 'pipe' | 'heard'>,
     /** Something was sent to a machine without power: no answer will ever come on this connection. */
     private readonly onLost: () => void,
   ) {}

@@ -7,15 +7,15 @@ import type { MessageType } from '@barnabas/rpc';
 import { Cancellation, StreamEnd, brokenOffHere, callerGone, cancelledHere } from '@barnabas/rpc/transport';
 import type { Classify } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
-import type { Lane, Parcel } from './lane.js';
+import type { Pipe, Parcel } from './pipe.js';
 
 export interface EndParts {
   readonly classify: Classify;
   readonly scope: Scope;
   /** What it writes to. */
-  readonly out: Lane;
+  readonly out: Pipe;
   /** What it reads from. */
-  readonly incoming: Lane;
+  readonly incoming: Pipe;
   readonly outType: MessageType<unknown>;
   readonly inType: MessageType<unknown>;
   /** What arrives may be changed on the way, by a planted bug. */

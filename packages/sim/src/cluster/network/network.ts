@@ -3,7 +3,7 @@
  * time. Streams are whole and ordered until they break; a way that is cut holds up what is sent over
  * it, until both sides have given the connection up for dead.
  *
- * Owns hosts, connections and the ways between them. What goes wrong is fate's to choose.
+ * Owns hosts, connections and the ways between them. What goes wrong is for the nemesis to choose.
  */
 import { present } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -121,8 +121,8 @@ export class Network {
     );
     if (known !== undefined) return known;
     const { stage, links, heard, plan } = this;
-    const lane = { scheduler: stage.scheduler, dice: stage.dice, links, fullAtBytes: plan.fullAtBytes };
-    const connection: Connection = new Connection({ host, scope }, serverHost, { lane, heard }, () =>
+    const pipe = { scheduler: stage.scheduler, dice: stage.dice, links, fullAtBytes: plan.fullAtBytes };
+    const connection: Connection = new Connection({ host, scope }, serverHost, { pipe, heard }, () =>
       this.#watch(connection, 'client'),
     );
     this.#connections.push(connection);

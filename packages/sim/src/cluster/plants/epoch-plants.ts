@@ -43,7 +43,7 @@ export const countEarlierEpochs: ClusterPlant = {
   name: 'count-earlier-epochs',
   says: 'a leader goes on counting what followers have acknowledged to it in an earlier epoch (KIP-320)',
   caughtBy: [...LOSS, 'fault'],
-  needs: ['siege', 'minIsr1', 'acksOne'],
+  needs: ['burst', 'minIsr1', 'acksOne'],
   replica: highestEverAcknowledged(),
 };
 
@@ -77,7 +77,7 @@ export const appendOfAnyEpoch: ClusterPlant = {
   name: 'append-of-any-epoch',
   says: 'a follower appends what comes for the partition, also from the leader of an earlier epoch',
   caughtBy: [...LOSS, 'replicated'],
-  needs: ['siege', 'manyPartitions', 'acksOne'],
+  needs: ['burst', 'manyPartitions', 'acksOne'],
   heard: (envelope, site) => {
     const { method, isRequest, message } = envelope;
     if (method !== 'Replicate') return message;
@@ -130,7 +130,7 @@ export const ignoreLeaderEpochs: ClusterPlant = {
   name: 'ignore-leader-epochs',
   says: 'the controller takes an ISR change that was made in an earlier leader epoch',
   caughtBy: [...LOSS, 'isr', 'fault'],
-  needs: ['siege', 'minIsr1'],
+  needs: ['burst', 'minIsr1'],
   heard: alterPartition((entry, image) => {
     const known = image.topics.partition(entry.topicId, entry.partition);
     if (known === undefined || known.leaderEpoch === entry.leaderEpoch) return entry;
@@ -142,7 +142,7 @@ export const ignoreBrokerEpochs: ClusterPlant = {
   name: 'ignore-broker-epochs',
   says: 'leader and controller admit a broker for what it said under an earlier registration (KIP-903)',
   caughtBy: LOSS,
-  needs: ['siege', 'powerLoss', 'relaxed', 'minIsr1'],
+  needs: ['burst', 'powerLoss', 'relaxed', 'minIsr1'],
   replica: eachEpoch((leading) => {
     const { admission } = leading;
     leading.admission = (at, viewOf) =>

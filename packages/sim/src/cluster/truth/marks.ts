@@ -1,34 +1,34 @@
 /**
- * Who made a committed record, and what its producer may expect: `<session>/<lane>/<number>`, with an
- * `i` before the session of an idempotent producer. A lane is a session's way to one partition.
+ * Who made a committed record, and what its producer may expect: `<session>/<topic-partition>/<number>`, with an
+ * `i` before the session of an idempotent producer.
  *
  *   no-duplicates   a record of an idempotent producer stands once
- *   order           records of a lane stand in the order in which they were made; those of a producer
+ *   order           a session's records stand in the order in which they were made; those of a producer
  *                   that is not idempotent may stand again
  *   contents        a record stands where it was sent
  */
 import { Violation } from '../../kernel/violation.js';
 import type { ShadowBatch } from './replica-log.js';
 
-export function markOf(session: number, isIdempotent: boolean, lane: string, number: number): string {
-  return `${isIdempotent ? 'i' : ''}${session}/${lane}/${number}`;
+export function markOf(session: number, isIdempotent: boolean, topicPartition: string, number: number): string {
+  return `${isIdempotent ? 'i' : ''}${session}/${topicPartition}/${number}`;
 }
 
 export class Marks {
-  /** By `<session>/<lane>`: the numbers that stand, in order of their first place. */
-  readonly #lanes = new Map<string, number[]>();
+  /** By `<session>/<topic-partition>`: the numbers that stand, in order of their first place. */
+  readonly #topicPartitions = new Map<string, number[]>();
 
   add(where: { readonly name: string }, batch: ShadowBatch): void {
     batch.values.forEach((mark, index) => {
       if (mark === '') return;
       const offset = batch.baseOffset + index;
-      const [session = '', lane = '', text = ''] = mark.split('/');
+      const [session = '', topicPartition = '', text = ''] = mark.split('/');
       const number = Number(text);
-      if (lane !== where.name || Number.isNaN(number))
+      if (topicPartition !== where.name || Number.isNaN(number))
         throw broken('contents', 'a record was never sent here', mark, where, offset);
-      const key = `${session}/${lane}`;
-      const numbers = this.#lanes.get(key) ?? [];
-      this.#lanes.set(key, numbers);
+      const key = `${session}/${topicPartition}`;
+      const numbers = this.#topicPartitions.get(key) ?? [];
+      this.#topicPartitions.set(key, numbers);
       if (numbers.includes(number)) {
         if (session.startsWith('i')) throw broken('no-duplicates', 'a record stands twice', mark, where, offset);
         return;
@@ -44,7 +44,7 @@ export class Marks {
   remove(batch: ShadowBatch): void {
     for (const mark of batch.values) {
       const at = mark.lastIndexOf('/');
-      const numbers = this.#lanes.get(mark.slice(0, at));
+      const numbers = this.#topicPartitions.get(mark.slice(0, at));
       const index = numbers?.indexOf(Number(mark.slice(at + 1))) ?? -1;
       if (index >= 0) numbers?.splice(index, 1);
     }

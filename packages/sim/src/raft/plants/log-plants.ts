@@ -19,8 +19,8 @@ const shortReigns = (plan: QuorumPlan): QuorumPlan => ({
   voters: 3,
   changeEveryMs: undefined,
   clients: 3,
-  misfortunes: ['deposition'],
-  misfortuneEveryMs: 75,
+  faults: ['deposition'],
+  faultEveryMs: 75,
   loss: 0,
   maxNetworkMs: 20,
   config: {

@@ -7,7 +7,7 @@ import type { Rules } from '@barnabas/raft/core';
 import type { PeerMessage, RaftNode, RaftStatus, StateMachine } from '@barnabas/raft';
 import type { KeyValueStore } from '@barnabas/store';
 import type { Stage } from '../../kernel/stage.js';
-import type { Misfortune, QuorumPlan } from '../plan.js';
+import type { Fault, QuorumPlan } from '../plan.js';
 
 export interface QuorumPlant {
   readonly name: string;
@@ -16,7 +16,7 @@ export interface QuorumPlant {
   /** Checks of which one must find it. */
   readonly caughtBy: readonly string[];
   /** What a run must have for it to show. */
-  readonly needs?: readonly Misfortune[];
+  readonly needs?: readonly Fault[];
   /** A quorum in which it shows sooner. */
   tune?(plan: QuorumPlan): QuorumPlan;
   /** The node's core, with one of its rules broken. */

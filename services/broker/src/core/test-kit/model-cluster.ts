@@ -26,7 +26,7 @@ const DEEDS = [
   ...(['deliver', 'deliver', 'deliver', 'deliver'] as const),
   ...(['hear', 'link', 'call', 'work'] as const),
 ] as const;
-const MISFORTUNES = [
+const FAULTS = [
   ...(['time', 'time', 'fence', 'fence', 'unfence', 'unfence', 'unfence', 'unfence'] as const),
   ...(['restart', 'break', 'break', 'corrupt', 'replace', 'replace'] as const),
 ] as const;
@@ -70,7 +70,7 @@ export class ModelCluster {
   readonly #afterTurn: (() => void)[] = [];
   #values = 0;
   #sessions = 0;
-  /** Misfortune is over. */
+  /** Faults are over. */
   #isCalm = false;
 
   constructor(private readonly options: ModelOptions) {
@@ -83,14 +83,14 @@ export class ModelCluster {
   step(): void {
     this.counts.steps += 1;
     const node = this.#anyNode();
-    // Misfortune rarely enough that something gets committed in between.
-    const isMisfortune = !this.#isCalm && this.options.random.below(16) === 0;
-    const choices = isMisfortune ? MISFORTUNES : DEEDS;
+    // Faults come rarely enough that something gets committed in between.
+    const isFault = !this.#isCalm && this.options.random.below(16) === 0;
+    const choices = isFault ? FAULTS : DEEDS;
     this.#act(node, choices[this.options.random.below(choices.length)] ?? 'produce');
     this.check();
   }
 
-  /** Misfortune ends: in the end every replica has every record, and more can be written. */
+  /** Faults end: in the end every replica has every record, and more can be written. */
   heal(): void {
     this.#isCalm = true;
     for (let round = 0; round < 8000; round++) {
@@ -157,7 +157,7 @@ export class ModelCluster {
 
   // --- what can happen ---
 
-  #act(node: Node, action: (typeof DEEDS)[number] | (typeof MISFORTUNES)[number]): void {
+  #act(node: Node, action: (typeof DEEDS)[number] | (typeof FAULTS)[number]): void {
     const { random } = this.options;
     switch (action) {
       case 'produce':

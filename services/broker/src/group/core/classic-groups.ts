@@ -15,7 +15,7 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { ClassicGroup, sameProtocols } from './classic-group.js';
 import type { ClassicMember } from './classic-group.js';
 import { Deadlines } from './deadlines.js';

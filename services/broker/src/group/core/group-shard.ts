@@ -7,7 +7,7 @@
  * use. Does not own: the log, who leads it, when an answer may leave (the runtime), what a group does
  * (heartbeat.ts, offsets.ts, group-admin.ts; classic-groups.ts where the members assign).
  *
- * It is run under the rules R1 to R5 of coordinator/core/coordinator-core.ts; `tick` comes at least twice a session
+ * It is run under the rules R1 to R5 of coordinator/core/coordinator-shard.ts; `tick` comes at least twice a session
  * timeout.
  * Protocol: docs/protocols/groups.md.
  */
@@ -15,7 +15,7 @@ import { STREAMS_VERSION } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { checkGroup, checkMembers } from './check-group.js';
 import { describeClassicGroup, subscribedTopics } from './classic-description.js';

@@ -1,5 +1,5 @@
 /**
- * What a member says in a heartbeat and is answered, and what of it is refused at the door, whatever the
+ * What a member says in a heartbeat and is answered, and what of it is refused on arrival, whatever the
  * group: INVALID_GROUP_ID, INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, INVALID_REGULAR_EXPRESSION,
  * UNSUPPORTED_ASSIGNOR.
  */

@@ -9,7 +9,7 @@
  * Protocol: docs/protocols/groups.md, sections 4 to 6.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { parsePartitionKey, partitionKey, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import { JOINING_EPOCH, LEAVING_EPOCH, STATIC_LEAVING_EPOCH, sortedMembers, targetOf } from './group-image.js';

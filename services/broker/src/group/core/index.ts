@@ -12,7 +12,7 @@ export type * from './offsets.js';
 export { fromTopicPartitions as fromGroupTopicPartitions } from '../../coordinator/core/partition-key.js';
 export type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
 export type { OffsetTransaction } from './transactions.js';
-export type { Now } from '../../coordinator/core/coordinator-core.js';
+export type { Now } from '../../coordinator/core/coordinator-shard.js';
 export type { Decision, Nudge } from './plan.js';
 export { refusalOf } from './plan.js';
 export { rangeAssignor } from './range-assignor.js';

@@ -20,7 +20,7 @@
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { isLate } from './commit-order.js';

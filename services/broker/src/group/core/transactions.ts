@@ -11,7 +11,7 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
 import { isLate } from './commit-order.js';

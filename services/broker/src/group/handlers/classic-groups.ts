@@ -2,7 +2,7 @@
  * GroupService/JoinGroup, SyncGroup, Heartbeat and LeaveGroup: see group/core/classic-groups.ts.
  *
  * Every error travels in the answer: those of group/core/classic-groups.ts, INVALID_REQUEST (a negative wait), and
- * those of coordinator-shard.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
+ * those of coordinator-runtime.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
  * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT.
  */
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -10,7 +10,7 @@ import { peerHost } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
 import { checkGroupId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import type { ShardRunner } from '../shard-runner.js';
+import type { GroupRunner } from '../group-runner.js';
 import { errorOf } from './errors.js';
 
 type Refusal = { readonly error: v1.Error };
@@ -75,7 +75,7 @@ export async function leaveGroup(
 async function asked<T>(
   groupId: string,
   coordinator: GroupCoordinator,
-  ask: (runner: ShardRunner) => Promise<T>,
+  ask: (runner: GroupRunner) => Promise<T>,
 ): Promise<T | Refusal> {
   try {
     checkGroupId(groupId);

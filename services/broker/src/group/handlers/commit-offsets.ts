@@ -2,7 +2,7 @@
  * GroupService/CommitOffsets: see group/core/offsets.ts.
  *
  * Every error travels in the answer: of the whole request in `error` (those of group/core/offsets.ts,
- * coordinator-shard.ts and coordinator.ts; INVALID_REQUEST for no offsets or too many), of a partition beside
+ * coordinator-runtime.ts and coordinator.ts; INVALID_REQUEST for no offsets or too many), of a partition beside
  * it (those of group-partitions.ts too).
  */
 import type { MetadataImage } from '@barnabas/metadata';

@@ -2,7 +2,7 @@
  * GroupService/DeleteGroups: see group/core/group-admin.ts.
  *
  * The call fails with INVALID_REQUEST for no groups or too many. Each group has its own error:
- * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and those of coordinator-shard.ts and coordinator.ts.
+ * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and those of coordinator-runtime.ts and coordinator.ts.
  */
 import type { v1 } from '@barnabas/protocol';
 import { checkGroupId } from '../core/index.js';

@@ -2,7 +2,7 @@
  * GroupService/DeleteOffsets: see group/core/offsets.ts.
  *
  * Every error travels in the answer: of the whole request in `error` (INVALID_GROUP_ID, INVALID_REQUEST,
- * GROUP_ID_NOT_FOUND, and those of coordinator-shard.ts and coordinator.ts), of a partition beside it
+ * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts), of a partition beside it
  * (GROUP_SUBSCRIBED_TO_TOPIC, and those of group-partitions.ts).
  */
 import { errorToProto } from '@barnabas/protocol';

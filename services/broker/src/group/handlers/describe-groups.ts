@@ -2,7 +2,7 @@
  * GroupService/DescribeGroups: see group/core/group-admin.ts.
  *
  * The call fails with INVALID_REQUEST for no groups or too many. Each group has its own error:
- * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, and those of coordinator-shard.ts and coordinator.ts.
+ * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';

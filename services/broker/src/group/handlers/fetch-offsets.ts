@@ -2,7 +2,7 @@
  * GroupService/FetchOffsets: see group/core/offsets.ts.
  *
  * Every error travels in the answer: of the whole request in `error` (INVALID_GROUP_ID, INVALID_REQUEST,
- * UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, and those of coordinator-shard.ts and
+ * UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, and those of coordinator-runtime.ts and
  * coordinator.ts), of a partition beside it (those of group-partitions.ts).
  */
 import type { MetadataImage } from '@barnabas/metadata';

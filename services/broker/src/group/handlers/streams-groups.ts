@@ -2,7 +2,7 @@
  * GroupService/StreamsGroupHeartbeat and DescribeStreamsGroups: see group/core/streams.
  *
  * Every error travels in the answer, or in that of its group: those of group/core/streams/streams-heartbeat.ts,
- * GROUP_ID_NOT_FOUND, and those of coordinator-shard.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
+ * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
  * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT. DescribeStreamsGroups fails with INVALID_REQUEST for no groups or too many.
  */
 import { v1 } from '@barnabas/protocol';

@@ -36,7 +36,7 @@ export class Coordinators {
   openGate: Promise<void> | undefined;
   readonly all: ReadonlyMap<number, GroupCoordinator>;
   leader = 1;
-  /** Of brokers that cannot know whether they lead still; see ShardRunnerOptions. */
+  /** Of brokers that cannot know whether they lead still; see GroupRunnerOptions. */
   whenSure: () => Promise<void> | undefined = () => undefined;
 
   constructor(private readonly options: CoordinatorsOptions = {}) {

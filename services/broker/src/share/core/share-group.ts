@@ -8,7 +8,7 @@
 import type { MetadataImage } from '@barnabas/metadata';
 import { waitsUntilMs } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import type { ShareRecord } from './record.js';
 import { retryPauseMs, settingsOf, withConfig } from './settings.js';
 import type { ShareDefaults, ShareSettings, TopicLife } from './settings.js';

@@ -5,7 +5,7 @@
  */
 import { SeededRandom } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { decodeShareRecord, encodeShareRecord } from './record.js';
 import type { ShareRecord } from './record.js';
 import { DEFAULT_SHARE_SETTINGS } from './settings.js';

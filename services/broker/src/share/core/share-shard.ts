@@ -1,6 +1,6 @@
 /**
  * The share groups of one partition of __share_group_state, at the broker that leads it: their coordinator. Pure; run
- * under the rules R1 to R5 of coordinator/core/coordinator-core.ts. Its runner (share/share-runner.ts) reads the groups'
+ * under the rules R1 to R5 of coordinator/core/coordinator-shard.ts. Its runner (share/share-runner.ts) reads the groups'
  * partitions, hands the records in, and asks which consumers get them.
  *
  * Written down before it is answered: what is done with, each delivery that has failed, settings. Not written down:
@@ -11,7 +11,7 @@ import { InvariantError } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import type { SharePlace, ShareRecord } from './record.js';
 import { checkLimits, checkSettings, withConfig } from './settings.js';
 import type { ShareDefaults } from './settings.js';

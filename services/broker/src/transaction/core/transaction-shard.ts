@@ -1,6 +1,6 @@
 /**
  * The transactional ids of one partition of __transaction_state, at the broker that leads it: their
- * coordinator. Pure; run under the rules R1 to R5 of coordinator/core/coordinator-core.ts.
+ * coordinator. Pure; run under the rules R1 to R5 of coordinator/core/coordinator-shard.ts.
  *
  *   Empty, CompleteCommit, CompleteAbort  --add-->  Ongoing  --end, time-out, next producer-->
  *   PrepareCommit or PrepareAbort  --every partition and group has been told-->  CompleteCommit, CompleteAbort
@@ -19,7 +19,7 @@
 import { InvariantError } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal } from '@barnabas/protocol';
-import type { Now } from '../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { fromTopicPartitions, parsePartitionKey, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
 import type { TransactionRecord } from './record.js';

@@ -9,7 +9,7 @@
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { Now } from '../../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../../coordinator/core/coordinator-shard.js';
 import type { TopicPartitionId } from '../../../coordinator/core/partition-key.js';
 import { Deadlines } from '../deadlines.js';
 import type { Due } from '../deadlines.js';

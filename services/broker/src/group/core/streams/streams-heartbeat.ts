@@ -8,7 +8,7 @@
  * Protocol: docs/protocols/groups.md, section 14.
  */
 import { BarnabasError, internal } from '@barnabas/protocol';
-import type { Now } from '../../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../../coordinator/core/coordinator-shard.js';
 import { JOINING_EPOCH, LEAVING_EPOCH, STATIC_LEAVING_EPOCH } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
 import { groupRecord, targetRecord } from '../member-records.js';

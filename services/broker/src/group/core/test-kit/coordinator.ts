@@ -6,7 +6,7 @@
 import type { ImageChanges } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import type { Now } from '../../../coordinator/core/coordinator-core.js';
+import type { Now } from '../../../coordinator/core/coordinator-shard.js';
 import { TestMetadata } from '../../../coordinator/core/test-kit/metadata.js';
 import { stateOf } from '../group-image.js';
 import { GroupShard } from '../group-shard.js';

@@ -1,5 +1,5 @@
 /**
- * The life of a group under misfortune: members join, leave, stall, crash, resume on another stream and
+ * The life of a group under faults: members join, leave, stall, crash, resume on another stream and
  * lie; requests and answers are lost, late and come twice; coordinators move and lose what was not
  * committed; topics grow. Judges from outside, by what members were told and do, never by the shard's
  * own bookkeeping:
@@ -7,7 +7,7 @@
  *   J1  no two members work on a partition, unless one of them lies or has been removed from the group
  *   J2  no commit is accepted for a partition that another member works on, if that one is neither
  *   J3  an offset whose commit was answered does not go back, even when the coordinator moves
- *   J4  once misfortune ends, the group becomes stable, with every partition owned, balanced within one
+ *   J4  once faults end, the group becomes stable, with every partition owned, balanced within one
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';

@@ -30,8 +30,8 @@ export type Verdict<B> =
   /** Send these in its place. */
   | { readonly kind: 'replace'; readonly batches: readonly B[] };
 
-/** Where a lane gets its batches and its judgement from. */
-export interface LaneFeed<B extends OutboundBatch> {
+/** Where a sender gets its batches and its judgement from. */
+export interface BatchFeed<B extends OutboundBatch> {
   /** Nothing may be sent now, not even again: the feed's owner calls ProduceDispatcher.ready when that is over. */
   readonly isBlocked: boolean;
   /** The batch that `next` would give now. */
@@ -56,16 +56,16 @@ export interface LaneFeed<B extends OutboundBatch> {
 export interface RequestRoom {
   /** Whether a batch of that size fits; the first always does. */
   fits(sizeInBytes: number): boolean;
-  add(lane: PartitionLane, batch: OutboundBatch): void;
+  add(sender: PartitionSender, batch: OutboundBatch): void;
 }
 
 /** Bytes that were damaged on their way arrive whole with the next attempt; after so many they were damaged before. */
 const MAX_DAMAGES = 3;
 
-export class PartitionLane<B extends OutboundBatch = OutboundBatch> {
+export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   readonly topic: string;
   readonly partition: number;
-  readonly #feed: LaneFeed<B>;
+  readonly #feed: BatchFeed<B>;
   readonly #maxBatches: number;
   readonly #inFlight: B[] = [];
   readonly #resend: B[] = [];
@@ -89,7 +89,7 @@ export class PartitionLane<B extends OutboundBatch = OutboundBatch> {
   /** Why the last batch that was sent again had to be: what a time-out is really about. */
   private lastRefusal: BarnabasError | undefined;
 
-  constructor(topic: string, partition: number, feed: LaneFeed<B>, maxBatches: number) {
+  constructor(topic: string, partition: number, feed: BatchFeed<B>, maxBatches: number) {
     this.topic = topic;
     this.partition = partition;
     this.#feed = feed;
@@ -166,7 +166,7 @@ export class PartitionLane<B extends OutboundBatch = OutboundBatch> {
     this.#cameBack();
   }
 
-  /** A batch of this lane has come back. `leader` names who answered. */
+  /** A batch of this sender has come back. `leader` names who answered. */
   settle(batch: OutboundBatch, outcome: AppendResult | BarnabasError, leader: string, pauseUntilMs: number): void {
     const index = this.#inFlight.indexOf(batch as B);
     assert(index !== -1, 'only a batch on its way comes back', { topic: this.topic, partition: this.partition });
@@ -330,12 +330,12 @@ export class PartitionLane<B extends OutboundBatch = OutboundBatch> {
   }
 }
 
-// Programs may have lanes of their own, which lack what came later: so that is no part of the class's face.
+// Programs may have senders of their own, which lack what came later: so that is no part of the class's face.
 
 /** Why the last batch that was sent again had to be; undefined since a leader has taken one. */
-export const lastRefusalOf = <B extends OutboundBatch>(lane: PartitionLane<B>): BarnabasError | undefined =>
-  lane['lastRefusal'];
+export const lastRefusalOf = <B extends OutboundBatch>(sender: PartitionSender<B>): BarnabasError | undefined =>
+  sender['lastRefusal'];
 
 /** Whether a batch before it is still on its way. */
-export const isBehindOthers = <B extends OutboundBatch>(lane: PartitionLane<B>, batch: B): boolean =>
-  lane['isBehind'](batch);
+export const isBehindOthers = <B extends OutboundBatch>(sender: PartitionSender<B>, batch: B): boolean =>
+  sender['isBehind'](batch);

@@ -1,13 +1,13 @@
 /** What goes wrong in a run, and the operator who starts the broker again. */
 import { unreachable } from '@barnabas/common';
-import type { Misfortune } from './plan.js';
+import type { Fault } from './plan.js';
 import { newSetting } from './topics.js';
 import type { World } from './world.js';
 
 /** Half an hour either way stays within what message.timestamp.after.max.ms allows. */
 const MAX_SKEW_MS = 30 * 60_000;
 
-export class Fate {
+export class Nemesis {
   #startingAgain = false;
   #fenced = false;
 
@@ -28,20 +28,20 @@ export class Fate {
 
   #act(): void {
     const { scheduler, dice, plan } = this.world;
-    if (plan.misfortunes.length === 0) return;
-    scheduler.after(dice.between(1, 2 * plan.misfortuneEveryMs), 'fate', () => {
+    if (plan.faults.length === 0) return;
+    scheduler.after(dice.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
       if (this.world.isEnding) return;
-      this.#strike(dice.pick(plan.misfortunes));
+      this.#strike(dice.pick(plan.faults));
       this.#act();
     });
   }
 
-  #strike(misfortune: Misfortune): void {
+  #strike(fault: Fault): void {
     const { world } = this;
     const { dice } = world;
-    world.trace.note(`  ${misfortune}`);
-    world.tally.count(misfortune);
-    switch (misfortune) {
+    world.trace.note(`  ${fault}`);
+    world.tally.count(fault);
+    switch (fault) {
       case 'powerLoss':
         return world.losePower();
       case 'kill':
@@ -69,7 +69,7 @@ export class Fate {
       case 'rot':
         return this.#rot();
       default:
-        unreachable(misfortune);
+        unreachable(fault);
     }
   }
 

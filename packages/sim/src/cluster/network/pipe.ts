@@ -22,7 +22,7 @@ export type Parcel =
   /** The connection is dead, with all its calls. */
   | { readonly kind: 'reset' };
 
-export interface LaneParts {
+export interface PipeParts {
   readonly scheduler: Scheduler;
   readonly dice: Dice;
   readonly links: Links;
@@ -45,7 +45,7 @@ interface Travelling {
 
 const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? (parcel.bytes?.byteLength ?? 0) : 0);
 
-export class Lane {
+export class Pipe {
   readonly #travelling: Travelling[] = [];
   readonly #label: string;
   #bytes = 0;
@@ -56,7 +56,7 @@ export class Lane {
   #hasLost = false;
   #owesDrain = false;
 
-  constructor(private readonly parts: LaneParts) {
+  constructor(private readonly parts: PipeParts) {
     this.#label = `${parts.from} > ${parts.to} ${parts.what}`;
   }
 

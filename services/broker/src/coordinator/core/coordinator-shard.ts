@@ -1,10 +1,10 @@
 /**
- * What a coordinator is made of: a pure core that decides, over the records of one partition of an internal
- * topic. Groups (group/core) and transactions (transaction/core) are two such cores.
+ * What a coordinator is made of: a shard, the pure state machine over the records of one partition of an internal
+ * topic. Groups, share groups and transactions each have one, in their folder core.
  *
- * Rules for the runtime (coordinator-shard.ts):
+ * Rules for the runtime (coordinator-runtime.ts):
  *   R1  load every record of the partition, in order, then call `loaded` and `metadataChanged`, before the
- *       core decides; then `metadataChanged` with every image that follows
+ *       shard decides; then `metadataChanged` with every image that follows
  *   R2  append the records of a decision and replay them before the next decision, or neither; a decision
  *       that could not be appended whole is replayed as far as it was
  *   R3  an answer, also one that changes nothing, leaves when the high watermark has reached the log end
@@ -23,14 +23,14 @@ export interface Now {
   readonly wallMs: number;
 }
 
-/** `Extra`: what a core tells its runtime beside the answer. */
+/** `Extra`: what a shard tells its runtime beside the answer. */
 export type CoordinatorDecision<R, T, Extra = unknown> = Extra & {
   /** To be appended in order, then replayed. Every prefix leaves a sound state. */
   readonly records: readonly R[];
   readonly response: T;
 };
 
-export interface CoordinatorCore<R, Extra = unknown> {
+export interface CoordinatorShard<R, Extra = unknown> {
   /** When `tick` has something to do, in monotonic milliseconds. */
   readonly wakeAt: number;
   /** A record stands in the log. */

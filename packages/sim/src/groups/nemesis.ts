@@ -7,7 +7,7 @@ import { Outages } from '../cluster/outages.js';
 import type { MemberSlot } from './members/member-slot.js';
 import type { GroupsWorld } from './world.js';
 
-export class GroupFate {
+export class GroupNemesis {
   readonly #outages: Outages;
   readonly #admin: ClientProcess;
 

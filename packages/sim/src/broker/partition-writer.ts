@@ -5,35 +5,35 @@ import type { BatchPlan } from './batches.js';
 import type { Session } from './history.js';
 import type { TopicPlan } from './topics.js';
 
-export interface LaneBatch {
-  readonly lane: ProducerLane;
+export interface PendingBatch {
+  readonly writer: PartitionWriter;
   readonly firstNumber: number;
   readonly records: number;
-  /** Counts the batches of its lane. */
+  /** Counts the batches of its writer. */
   readonly index: number;
   readonly bytes: Buffer;
   inFlight: boolean;
 }
 
-/** `<session>/<lane>/<first number>+<records>` */
-export function describeBatch({ lane, firstNumber, records }: LaneBatch): string {
-  return `${lane.session.id}/${lane.name}/${firstNumber}+${records}`;
+/** `<session>/<topic-partition>/<first number>+<records>` */
+export function describeBatch({ writer, firstNumber, records }: PendingBatch): string {
+  return `${writer.session.id}/${writer.name}/${firstNumber}+${records}`;
 }
 
 /** What a producer makes its batches like. */
 export type BatchStyle = Pick<BatchPlan, 'records' | 'paddingBytes' | 'timestamp' | 'compression'>;
 
-export class ProducerLane {
+export class PartitionWriter {
   readonly name: string;
   /** In the order of their sequences; none of them acknowledged. */
-  readonly pending: LaneBatch[] = [];
+  readonly pending: PendingBatch[] = [];
   #sequence = 0;
   #made = 0;
 
   constructor(
     readonly topic: TopicPlan,
     readonly partition: number,
-    /** The incarnation for which the lane was made. */
+    /** The incarnation for which the writer was made. */
     readonly topicId: string,
     readonly session: Session,
     readonly producerId: number | undefined,
@@ -47,10 +47,10 @@ export class ProducerLane {
       this.producerId === undefined
         ? undefined
         : { producerId: this.producerId, producerEpoch: 0, baseSequence: this.#sequence };
-    const bytes = makeBatch({ ...style, session: this.session.id, lane: this.name, firstNumber, producer });
+    const bytes = makeBatch({ ...style, session: this.session.id, topicPartition: this.name, firstNumber, producer });
     this.#sequence += style.records;
     this.session.made.set(this.name, firstNumber + style.records);
-    this.pending.push({ lane: this, firstNumber, records: style.records, index: this.#made, bytes, inFlight: false });
+    this.pending.push({ writer: this, firstNumber, records: style.records, index: this.#made, bytes, inFlight: false });
     this.#made += 1;
   }
 
@@ -59,18 +59,18 @@ export class ProducerLane {
    * whatever was acknowledged behind it: the log remembers five batches, and a sixth would make it
    * forget the first, which could then not be retried.
    */
-  sendable(window: number): LaneBatch[] {
+  sendable(window: number): PendingBatch[] {
     const [oldest] = this.pending;
     if (oldest === undefined) return [];
     return this.pending.filter((batch) => !batch.inFlight && batch.index < oldest.index + window);
   }
 
-  done(batch: LaneBatch): void {
+  done(batch: PendingBatch): void {
     const at = this.pending.indexOf(batch);
     if (at !== -1) this.pending.splice(at, 1);
   }
 
-  entry(batch: LaneBatch): v1.ProduceEntry {
+  entry(batch: PendingBatch): v1.ProduceEntry {
     const { topic, partition } = this;
     return { topic: topic.name, partition, payload: { $case: 'batch', batch: batch.bytes } };
   }

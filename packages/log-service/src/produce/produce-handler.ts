@@ -29,7 +29,7 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 /** A request that is older than this is slow: what is done of it is answered, if its client likes. */
 const SLOW_AFTER_MS = 20;
 
-export interface ProduceDoorParts {
+export interface ProduceHandlerParts {
   readonly port: WritePort;
   readonly limits: RequestLimits;
   readonly budget: WriteBudget;
@@ -40,18 +40,18 @@ export interface ProduceDoorParts {
   readonly tracer?: Tracer | undefined;
 }
 
-/** Who writes: what the door needs to know of a call. */
+/** Who writes: what the handler needs to know of a call. */
 export type WriteContext = Pick<CallContext, 'caller' | 'peer'> &
   Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages'>>;
 
-export class ProduceDoor {
-  readonly #parts: ProduceDoorParts;
+export class ProduceHandler {
+  readonly #parts: ProduceHandlerParts;
   readonly #streams = new Set<ProduceStreamSession>();
   /** What new calls are refused with, once the node stops. */
   #refusal: BarnabasError | undefined;
   #streamsGone: Deferred<void> | undefined;
 
-  constructor(parts: ProduceDoorParts) {
+  constructor(parts: ProduceHandlerParts) {
     this.#parts = parts;
   }
 

@@ -1,7 +1,7 @@
 import { VirtualTime } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
-import { ProduceDoor } from './produce-door.js';
+import { ProduceHandler } from './produce-handler.js';
 import { WriteBudget } from './write-budget.js';
 import type { Receipt, WriteOutcome, Writer, WriteTerms } from './write-port.js';
 
@@ -22,13 +22,13 @@ function request(entries: v1.ProduceEntry[]): v1.ProduceRequest {
   return { acks: v1.Acks.ALL, timeoutMs: 0, entries };
 }
 
-/** A door whose port keeps what it is given. */
-class Door implements Writer {
+/** A handler whose port keeps what it is given. */
+class Rig implements Writer {
   readonly time = new VirtualTime();
   readonly terms: WriteTerms[] = [];
   readonly receipts: Receipt[] = [];
   readonly budget = new WriteBudget({ totalBytes: 1_000_000, streamBytes: 1_000_000 });
-  readonly door = new ProduceDoor({
+  readonly handler = new ProduceHandler({
     port: { writer: () => this },
     limits: { maxRequestBytes: 1_000_000 },
     budget: this.budget,
@@ -63,30 +63,30 @@ describe('the buffer of a request may be kept', () => {
     ['not when a caller in the same process may still hold it', 'local', 100, false],
     ['not when it would keep much else in memory', '127.0.0.1:5', 5_000, false],
   ])('%s', async (_when, peer, around, isHandedOver) => {
-    const door = new Door();
-    const answer = door.door.produce(request(received(around)), { caller: CALLER, peer });
-    expect(door.terms.map((terms) => terms.isHandedOver)).toEqual([isHandedOver, isHandedOver]);
-    door.answer(0, 1);
+    const rig = new Rig();
+    const answer = rig.handler.produce(request(received(around)), { caller: CALLER, peer });
+    expect(rig.terms.map((terms) => terms.isHandedOver)).toEqual([isHandedOver, isHandedOver]);
+    rig.answer(0, 1);
     expect((await answer).results).toHaveLength(2);
   });
 });
 
 describe('the answer to a request', () => {
-  let door: Door;
+  let rig: Rig;
   let answers: string[];
 
   /** Four entries; `answers` names what came as early and as last answers, by entry. */
   function submit(isEarly: boolean): void {
-    door = new Door();
+    rig = new Rig();
     answers = [];
     const note = (kind: string) => (response: v1.ProduceResponse) => {
       answers.push(`${kind} ${response.results.map(({ entry }) => entry).join(',')}`);
     };
-    door.door.submit(request([0, 1, 2, 3].map(() => batchEntry(Buffer.alloc(1)))), {
-      writer: door,
-      account: door.budget.of(CALLER),
+    rig.handler.submit(request([0, 1, 2, 3].map(() => batchEntry(Buffer.alloc(1)))), {
+      writer: rig,
+      account: rig.budget.of(CALLER),
       isOurs: false,
-      startedMs: door.time.monotonic(),
+      startedMs: rig.time.monotonic(),
       done: note('last'),
       early: isEarly ? note('early') : undefined,
     });
@@ -94,107 +94,107 @@ describe('the answer to a request', () => {
 
   it('is one, in the order of the entries, when all are done before long', () => {
     submit(true);
-    door.answer(2, 0);
-    door.time.advance(19);
-    door.answer(3, 1);
-    door.time.advance(1_000);
+    rig.answer(2, 0);
+    rig.time.advance(19);
+    rig.answer(3, 1);
+    rig.time.advance(1_000);
     expect(answers).toEqual(['last 0,1,2,3']);
   });
 
   it('comes in parts when some take long: what was done early, and what is done in a turn later on', () => {
     submit(true);
-    door.answer(3);
-    door.time.advance(19);
+    rig.answer(3);
+    rig.time.advance(19);
     expect(answers).toEqual([]);
-    door.time.advance(1);
+    rig.time.advance(1);
     expect(answers).toEqual(['early 3']);
-    door.answer(2, 0);
-    door.time.advance(0);
+    rig.answer(2, 0);
+    rig.time.advance(0);
     expect(answers).toEqual(['early 3', 'early 0,2']);
-    door.answer(1);
-    door.time.advance(1_000);
+    rig.answer(1);
+    rig.time.advance(1_000);
     expect(answers).toEqual(['early 3', 'early 0,2', 'last 1']);
   });
 
   it('is one, however long it takes, for a client that does not take parts', () => {
     submit(false);
-    door.answer(0, 1, 2);
-    door.time.advance(1_000);
+    rig.answer(0, 1, 2);
+    rig.time.advance(1_000);
     expect(answers).toEqual([]);
-    door.answer(3);
+    rig.answer(3);
     expect(answers).toEqual(['last 0,1,2,3']);
   });
 });
 
 describe('the memory of an entry', () => {
-  const produce = (door: Door) =>
-    door.door.produce(request([batchEntry(Buffer.alloc(100))]), { caller: CALLER, peer: 'local' });
+  const produce = (rig: Rig) =>
+    rig.handler.produce(request([batchEntry(Buffer.alloc(100))]), { caller: CALLER, peer: 'local' });
 
   it('is given back with its answer', async () => {
-    const door = new Door();
-    const answer = produce(door);
-    expect(door.budget.usedBytes).toBe(100);
-    door.answer(0);
+    const rig = new Rig();
+    const answer = produce(rig);
+    expect(rig.budget.usedBytes).toBe(100);
+    rig.answer(0);
     await answer;
-    expect(door.budget.usedBytes).toBe(0);
+    expect(rig.budget.usedBytes).toBe(0);
   });
 
   it('is given back when it is written, where it is kept beyond the answer', async () => {
-    const door = new Door();
-    const answer = produce(door);
-    door.receipts[0]?.appended();
-    door.answer(0);
+    const rig = new Rig();
+    const answer = produce(rig);
+    rig.receipts[0]?.appended();
+    rig.answer(0);
     await answer;
-    expect(door.budget.usedBytes).toBe(100);
-    door.receipts[0]?.written();
-    expect(door.budget.usedBytes).toBe(0);
+    expect(rig.budget.usedBytes).toBe(100);
+    rig.receipts[0]?.written();
+    expect(rig.budget.usedBytes).toBe(0);
   });
 
   it('is not taken by records of nothing for free', () => {
-    const door = new Door();
+    const rig = new Rig();
     const records = Array.from({ length: 10 }, () => v1.Record.create());
     const entry = { topic: 'orders', partition: 0, payload: { $case: 'records' as const, records: { records } } };
-    void door.door.produce(request([entry]), { caller: CALLER, peer: 'local' });
-    expect(door.budget.usedBytes).toBeGreaterThan(100);
+    void rig.handler.produce(request([entry]), { caller: CALLER, peer: 'local' });
+    expect(rig.budget.usedBytes).toBeGreaterThan(100);
   });
 });
 
 describe('a request that has waited in line for all of its time', () => {
-  const large = (door: Door) =>
-    door.door.produce(request([batchEntry(Buffer.alloc(600_000))]), { caller: CALLER, peer: 'local' });
+  const large = (rig: Rig) =>
+    rig.handler.produce(request([batchEntry(Buffer.alloc(600_000))]), { caller: CALLER, peer: 'local' });
 
   it('is refused at once', async () => {
-    const door = new Door();
-    const first = large(door);
-    const late = large(door);
-    door.time.advance(30_000);
+    const rig = new Rig();
+    const first = large(rig);
+    const late = large(rig);
+    rig.time.advance(30_000);
     await expect(late).rejects.toMatchObject({ errorName: 'THROTTLING_QUOTA_EXCEEDED' });
-    door.answer(0);
+    rig.answer(0);
     await first;
-    expect(door.receipts).toHaveLength(1);
-    expect(door.budget.usedBytes).toBe(0);
+    expect(rig.receipts).toHaveLength(1);
+    expect(rig.budget.usedBytes).toBe(0);
   });
 
   it('is not written when its turn comes just then', async () => {
-    const door = new Door();
-    const first = large(door);
-    door.time.after(30_000, () => door.answer(0));
-    const late = large(door);
-    door.time.advance(30_000);
+    const rig = new Rig();
+    const first = large(rig);
+    rig.time.after(30_000, () => rig.answer(0));
+    const late = large(rig);
+    rig.time.advance(30_000);
     await first;
     await expect(late).rejects.toMatchObject({ errorName: 'THROTTLING_QUOTA_EXCEEDED' });
-    expect(door.receipts).toHaveLength(1);
-    expect(door.budget.usedBytes).toBe(0);
+    expect(rig.receipts).toHaveLength(1);
+    expect(rig.budget.usedBytes).toBe(0);
   });
 });
 
 it('refuses entries of internal topics, and the others go on', async () => {
-  const door = new Door();
-  const answer = door.door.produce(
+  const rig = new Rig();
+  const answer = rig.handler.produce(
     request([{ ...batchEntry(Buffer.alloc(1)), topic: '__consumer_offsets' }, batchEntry(Buffer.alloc(1))]),
     { caller: CALLER, peer: 'local' },
   );
-  door.answer(0);
+  rig.answer(0);
   const { results } = await answer;
   expect(results.map(({ entry, error }) => [entry, error?.code])).toEqual([
     [0, v1.ErrorCode.INVALID_TOPIC_EXCEPTION],
@@ -203,16 +203,16 @@ it('refuses entries of internal topics, and the others go on', async () => {
 });
 
 it('refuses records in a transaction, which only batches can be part of', async () => {
-  const door = new Door();
+  const rig = new Rig();
   const records = {
     topic: 'orders',
     partition: 0,
     payload: { $case: 'records' as const, records: { records: [v1.Record.create()] } },
   };
-  const answer = door.door.produce(
+  const answer = rig.handler.produce(
     { ...request([records]), transactionalId: 'one' },
     { caller: CALLER, peer: 'local' },
   );
-  door.answer(0);
+  rig.answer(0);
   expect((await answer).results.map(({ error }) => error?.code)).toEqual([v1.ErrorCode.INVALID_REQUEST]);
 });

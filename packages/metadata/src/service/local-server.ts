@@ -42,7 +42,7 @@ export interface CallerAccess {
 }
 
 /** Where clients made from a caller's connector find the node. */
-export const DOOR_ADDRESS = 'gateway.invalid:1';
+export const LOCAL_ADDRESS = 'gateway.invalid:1';
 
 /** What a request over HTTP says of its caller. */
 export interface HttpCaller {
@@ -61,7 +61,7 @@ export interface Admitted {
   readonly connector: Connector;
 }
 
-export class CallerDoor {
+export class LocalServer {
   readonly #local: LocalNetwork;
 
   constructor(
@@ -73,7 +73,7 @@ export class CallerDoor {
   ) {
     const { logger, timers } = environment;
     this.#local = new LocalNetwork(timers);
-    this.#local.register(DOOR_ADDRESS, access.secure(services), { logger, isForClients: true, givesMessages });
+    this.#local.register(LOCAL_ADDRESS, access.secure(services), { logger, isForClients: true, givesMessages });
   }
 
   /** Whether callers come in without credentials. */
@@ -114,10 +114,10 @@ export class CallerDoor {
     const headers = callingFor(caller);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
     const permits = (access: Access): boolean => this.access.permits?.(caller, access) ?? true;
-    return { identity, principal, channel: connector.channel(DOOR_ADDRESS), permits, connector };
+    return { identity, principal, channel: connector.channel(LOCAL_ADDRESS), permits, connector };
   }
 
   close(): void {
-    this.#local.unregister(DOOR_ADDRESS);
+    this.#local.unregister(LOCAL_ADDRESS);
   }
 }

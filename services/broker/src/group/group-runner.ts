@@ -1,17 +1,17 @@
 /**
- * One shard of groups: a coordinator shard (coordinator/coordinator-shard.ts), and the requests that wait
+ * Runs one shard of groups: its runtime (coordinator/coordinator-runtime.ts), and the requests that wait
  * for something to tell their members: heartbeats, and members who assign and wait for each other.
  *
- * Owns: when members who wait are heard again. Does not own: what the core decides, and when answers leave.
+ * Owns: when members who wait are heard again. Does not own: what the shard decides, and when answers leave.
  * Protocol: docs/protocols/groups.md, sections 1 and 12.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
-import { CoordinatorShard } from '../coordinator/coordinator-shard.js';
+import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
-import type { Now } from '../coordinator/core/coordinator-core.js';
+import type { Now } from '../coordinator/core/coordinator-shard.js';
 import type { Outcome } from '../coordinator/outcome.js';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import type {
@@ -30,7 +30,7 @@ import type { OfMember } from './held-requests.js';
 
 export type Decide<R> = (shard: GroupShard, now: Now, image: MetadataImage) => Decision<R>;
 
-export interface ShardRunnerOptions {
+export interface GroupRunnerOptions {
   readonly shard: GroupShard;
   readonly log: CoordinatorLog;
   readonly settings: GroupSettings;
@@ -64,8 +64,8 @@ const TOLD_PER_TURN = 50;
 /** Ticks come at least so many times in a session timeout; two would do. */
 const TICKS_PER_SESSION = 3;
 
-export class ShardRunner implements Runner {
-  readonly #shard: CoordinatorShard<GroupShard, GroupRecord, Nudges>;
+export class GroupRunner implements Runner {
+  readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Nudges>;
   readonly #held: HeldRequests<HeartbeatRequest, HeartbeatResponse>;
   readonly #questions: HeldRequests<Question, unknown>;
   /** Members to be heard again: there may be news for them. */
@@ -73,13 +73,13 @@ export class ShardRunner implements Runner {
   #telling = false;
   #tellLater: Timer | undefined;
 
-  constructor(private readonly options: ShardRunnerOptions) {
-    const { shard: core, settings, metrics, ...rest } = options;
+  constructor(private readonly options: GroupRunnerOptions) {
+    const { shard, settings, metrics, ...rest } = options;
     this.#held = new HeldRequests(options.timers);
     this.#questions = new HeldRequests(options.timers);
-    this.#shard = new CoordinatorShard({
+    this.#runtime = new CoordinatorRuntime({
       ...rest,
-      core,
+      shard,
       codec: GROUP_RECORDS,
       longestPauseMs: settings.sessionTimeoutMs / TICKS_PER_SESSION,
       hooks: {
@@ -103,7 +103,7 @@ export class ShardRunner implements Runner {
 
   /** Answers that wait for the high watermark. */
   get waiting(): number {
-    return this.#shard.waiting;
+    return this.#runtime.waiting;
   }
 
   /** Heartbeats that wait for news. */
@@ -112,14 +112,14 @@ export class ShardRunner implements Runner {
   }
 
   start(removed: ReadonlyMap<string, TopicImage>): void {
-    this.#shard.start(removed);
+    this.#runtime.start(removed);
   }
 
-  /** Rejects with what the core refuses, and with what coordinator-shard.ts says. */
+  /** Rejects with what the shard refuses, and with what coordinator-runtime.ts says. */
   async request<R>(decide: Decide<R>): Promise<R> {
-    const outcome = this.#shard.decide(decide);
+    const outcome = this.#runtime.decide(decide);
     this.#tell();
-    return this.#shard.committed(outcome);
+    return this.#runtime.committed(outcome);
   }
 
   /**
@@ -140,12 +140,12 @@ export class ShardRunner implements Runner {
     let waitedMs = 0;
     try {
       if (patience.waitMs <= 0 || outcome.kind !== 'answer' || hasNews(request, outcome.response)) {
-        return await this.#shard.committed(outcome);
+        return await this.#runtime.committed(outcome);
       }
       const heldAt = clock.monotonic();
       const told = await this.#held.hold({ request, outcome }, patience.waitMs, patience.signal?.());
       waitedMs = clock.monotonic() - heldAt;
-      return await this.#shard.committed(told);
+      return await this.#runtime.committed(told);
     } finally {
       metrics.heartbeatTook(clock.monotonic() - startedAt - waitedMs);
     }
@@ -157,9 +157,9 @@ export class ShardRunner implements Runner {
    */
   async question<R>(of: OfMember, ask: Decide<R | undefined>, { waitMs, signal }: Patience): Promise<R | undefined> {
     const { groupId, memberId } = of;
-    const outcome = this.#shard.decide(ask);
+    const outcome = this.#runtime.decide(ask);
     // Sessions, and who is waited for, stand in no record: the next tick may have to come earlier.
-    this.#shard.learn(() => undefined);
+    this.#runtime.learn(() => undefined);
     // A heartbeat does not wait, and takes no place.
     if (waitMs > 0) this.#questions.settle(groupId, memberId, { kind: 'failed', error: askedAgain() });
     const isToWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
@@ -169,28 +169,28 @@ export class ShardRunner implements Runner {
       : Promise.resolve(outcome);
     this.#tell();
     // It is the answer to `ask`.
-    return (await this.#shard.committed(await told)) as R | undefined;
+    return (await this.#runtime.committed(await told)) as R | undefined;
   }
 
   metadataChanged(changes: ImageChanges): void {
-    this.#shard.metadataChanged(changes);
+    this.#runtime.metadataChanged(changes);
   }
 
   advance(): void {
-    this.#shard.advance();
+    this.#runtime.advance();
   }
 
   stop(error: BarnabasError): void {
-    if (this.#shard.stopped !== undefined) return;
+    if (this.#runtime.stopped !== undefined) return;
     this.#tellLater?.cancel();
     this.#due.length = 0;
-    this.#shard.stop(error);
+    this.#runtime.stop(error);
     this.#held.settleAll({ kind: 'failed', error });
     this.#questions.settleAll({ kind: 'failed', error });
   }
 
   #beat(request: HeartbeatRequest): Outcome<HeartbeatResponse> {
-    return this.#shard.decide((shard, now, image) => shard.heartbeat(request, now, image));
+    return this.#runtime.decide((shard, now, image) => shard.heartbeat(request, now, image));
   }
 
   #settle({ groupId, memberId }: HeartbeatRequest, outcome: Outcome<HeartbeatResponse>): void {
@@ -210,14 +210,14 @@ export class ShardRunner implements Runner {
   #askAgain({ groupId, memberId }: OfMember): void {
     const question = this.#questions.find(groupId, memberId)?.request;
     if (question === undefined) return;
-    const outcome = this.#shard.decide(question.ask);
+    const outcome = this.#runtime.decide(question.ask);
     if (outcome.kind !== 'answer' || outcome.response !== undefined) {
       this.#questions.settle(groupId, memberId, outcome);
     }
   }
 
   /**
-   * Asks the core again for members who wait, where there may be news for them. What they are told may be
+   * Asks the shard again for members who wait, where there may be news for them. What they are told may be
    * news for others in turn.
    */
   #tell(): void {
@@ -238,7 +238,7 @@ export class ShardRunner implements Runner {
     }
     this.#tellLater ??= this.options.timers.after(0, () => {
       this.#tellLater = undefined;
-      this.#shard.guarded(() => this.#tell());
+      this.#runtime.guarded(() => this.#tell());
     });
   }
 }

@@ -1,7 +1,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import type { AppendResult, OutboundBatch } from './outbound.js';
-import { PartitionLane } from './partition-lane.js';
-import type { LaneFeed, Verdict } from './partition-lane.js';
+import { PartitionSender } from './partition-sender.js';
+import type { BatchFeed, Verdict } from './partition-sender.js';
 
 const APPENDED: AppendResult = { baseOffset: 0, logAppendTimeMs: -1, logStartOffset: 0 };
 const refused = new BarnabasError('NOT_ENOUGH_REPLICAS', 'not now');
@@ -31,7 +31,7 @@ class Batch implements OutboundBatch {
   }
 }
 
-class Feed implements LaneFeed<Batch> {
+class Feed implements BatchFeed<Batch> {
   isBlocked = false;
   readonly queue: Batch[] = [];
   readonly drainedWith: string[][] = [];
@@ -68,19 +68,19 @@ class Feed implements LaneFeed<Batch> {
 
 function make(names: string, isIdempotent = true, maxBatches = 5) {
   const feed = new Feed();
-  const lane = new PartitionLane<Batch>('t', 0, feed, maxBatches);
+  const sender = new PartitionSender<Batch>('t', 0, feed, maxBatches);
   const batches = new Map([...names].map((name) => [name, new Batch(name, isIdempotent)]));
   feed.queue.push(...batches.values());
   const batch = (name: string): Batch => batches.get(name) as Batch;
   /** One request; what went into it. */
   const send = (most = 100): string => {
     const sent: Batch[] = [];
-    lane.fill({ fits: () => sent.length < most, add: (_, added) => sent.push(added as Batch) });
+    sender.fill({ fits: () => sent.length < most, add: (_, added) => sent.push(added as Batch) });
     return sent.map(({ name }) => name).join('');
   };
   const settle = (name: string, outcome: AppendResult | BarnabasError): void =>
-    lane.settle(batch(name), outcome, LEADER, 500);
-  return { feed, lane, batch, send, settle };
+    sender.settle(batch(name), outcome, LEADER, 500);
+  return { feed, sender, batch, send, settle };
 }
 
 test('batches go out in order, as many as may be on their way', () => {
@@ -104,10 +104,10 @@ test('a batch that is open holds the window, however many after it are settled',
 });
 
 test('after a failure nothing is sent until all is back, and then in order, whatever order it came back in', () => {
-  const { send, settle, lane } = make('abcde', true, 3);
+  const { send, settle, sender } = make('abcde', true, 3);
   send();
   settle('c', refused);
-  expect(lane.hasWork).toBe(false);
+  expect(sender.hasWork).toBe(false);
   expect(send()).toBe('');
   settle('a', refused);
   expect(send()).toBe('');
@@ -142,9 +142,9 @@ test('plain batches are on their way in one request only', () => {
 });
 
 test('plain batches that were refused for good together are sent one by one', () => {
-  const { send, settle, lane, batch } = make('abc', false, Number.POSITIVE_INFINITY);
+  const { send, settle, sender, batch } = make('abc', false, Number.POSITIVE_INFINITY);
   send(2);
-  lane.unpack([batch('a'), batch('b')]);
+  sender.unpack([batch('a'), batch('b')]);
   expect(send()).toBe('a');
   settle('a', hopeless);
   expect(send()).toBe('b');
@@ -166,11 +166,11 @@ test('halves take the place of a batch that was split', () => {
 });
 
 test('a half that goes alone and is refused comes before the other half again, and both before what was behind', () => {
-  const { feed, lane, send, settle } = make('abc', false);
+  const { feed, sender, send, settle } = make('abc', false);
   const quarters = [new Batch('1', false), new Batch('2', false)];
   const halves = [new Batch('x', false), new Batch('y', false)];
   const say = (batch: Batch | undefined, outcome: AppendResult | BarnabasError): void =>
-    lane.settle(batch as Batch, outcome, LEADER, 500);
+    sender.settle(batch as Batch, outcome, LEADER, 500);
   expect(send(1)).toBe('a');
   feed.verdict = () => ({ kind: 'replace', batches: halves });
   settle('a', hopeless);
@@ -188,28 +188,28 @@ test('a half that goes alone and is refused comes before the other half again, a
 });
 
 test('a pause is waited out with the same leader, and not with another', () => {
-  const { lane, send, settle } = make('a');
+  const { sender, send, settle } = make('a');
   send();
   settle('a', refused);
-  expect(lane.isPausing(499, LEADER)).toBe(true);
-  expect(lane.isPausing(500, LEADER)).toBe(false);
-  expect(lane.isPausing(0, 'another')).toBe(false);
+  expect(sender.isPausing(499, LEADER)).toBe(true);
+  expect(sender.isPausing(500, LEADER)).toBe(false);
+  expect(sender.isPausing(0, 'another')).toBe(false);
 });
 
 test('a batch that was refused for the gap before it brings no pause of its own', () => {
   const gap = new BarnabasError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'gap');
-  const { feed, lane, send, settle } = make('abc');
+  const { feed, sender, send, settle } = make('abc');
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
   feed.verdict = () => ({ kind: 'replace', batches: halves });
   settle('a', hopeless);
   feed.verdict = () => ({ kind: 'retry' });
   for (const name of 'bc') settle(name, gap);
-  expect(lane.isPausing(0, LEADER)).toBe(false);
+  expect(sender.isPausing(0, LEADER)).toBe(false);
   expect(send()).toBe('12bc');
-  lane.settle(halves[0] as Batch, refused, LEADER, 500);
-  lane.settle(halves[1] as Batch, gap, LEADER, 900);
-  expect([lane.isPausing(499, LEADER), lane.isPausing(500, LEADER)]).toEqual([true, false]);
+  sender.settle(halves[0] as Batch, refused, LEADER, 500);
+  sender.settle(halves[1] as Batch, gap, LEADER, 900);
+  expect([sender.isPausing(499, LEADER), sender.isPausing(500, LEADER)]).toEqual([true, false]);
 });
 
 test('a blocked feed holds back what is to be sent again too', () => {
@@ -231,11 +231,11 @@ test('the feed hears when nothing is on its way, with what is next', () => {
   expect(feed.drainedWith).toEqual([['b', 'c']]);
 });
 
-test('past its deadline a batch is settled at once, but its lane waits until it is back', () => {
-  const { feed, lane, send, settle, batch } = make('ab', true, 1);
+test('past its deadline a batch is settled at once, but its sender waits until it is back', () => {
+  const { feed, sender, send, settle, batch } = make('ab', true, 1);
   send();
-  expect(lane.expire(999)).toBe(1_000);
-  lane.expire(1_000);
+  expect(sender.expire(999)).toBe(1_000);
+  sender.expire(1_000);
   expect(batch('a').outcome).toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
   expect(send()).toBe('');
   expect(feed.failures).toBe(0);
@@ -245,26 +245,26 @@ test('past its deadline a batch is settled at once, but its lane waits until it 
 });
 
 test('a batch that waits to be sent again expires there', () => {
-  const { feed, lane, send, settle, batch } = make('a');
+  const { feed, sender, send, settle, batch } = make('a');
   send();
   settle('a', refused);
-  lane.expire(1_000);
+  sender.expire(1_000);
   expect(batch('a').outcome).toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
   expect(batch('a').outcome).toMatchObject({
     message: expect.stringContaining('The last answer was NOT_ENOUGH_REPLICAS: not now') as string,
   });
   expect(feed.failures).toBe(1);
-  expect(lane.isIdle).toBe(true);
+  expect(sender.isIdle).toBe(true);
 });
 
 test('a refusal that was got over is no reason for a later time-out', () => {
-  const { lane, send, settle, batch } = make('ab', true, 1);
+  const { sender, send, settle, batch } = make('ab', true, 1);
   send();
   settle('a', refused);
   send();
   settle('a', APPENDED);
   send();
-  lane.expire(1_000);
+  sender.expire(1_000);
   const message = (batch('b').outcome as BarnabasError).message;
   expect(message).toMatch(/^a batch for t-0 was not acknowledged in time\. Whether it was appended is unknown\.$/);
 });

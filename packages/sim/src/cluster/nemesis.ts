@@ -6,14 +6,14 @@ import type { ClusterAdmin } from './clients/admin.js';
 import type { Cluster } from './cluster.js';
 import type { RoleNode } from './nodes/role-node.js';
 import { Outages } from './outages.js';
-import type { ClusterMisfortune } from './plan.js';
-import { besiege } from './siege.js';
+import type { ClusterFault } from './plan.js';
+import { startBurst } from './fault-burst.js';
 import { rot } from './rot.js';
 import { unsteadyFollower } from './unsteady-follower.js';
 
 const MAX_CLOCK_ERROR_MS = 1_800_000;
 
-export class ClusterFate {
+export class ClusterNemesis {
   /** Most clusters are left in peace until their topics are there. */
   readonly #isImpatient: boolean;
   readonly #outages: Outages;
@@ -40,20 +40,20 @@ export class ClusterFate {
 
   #act(): void {
     const { scheduler, dice, plan } = this.cluster;
-    if (plan.misfortunes.length === 0) return;
-    scheduler.after(dice.between(1, 2 * plan.misfortuneEveryMs), 'fate', () => {
+    if (plan.faults.length === 0) return;
+    scheduler.after(dice.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
       if (this.cluster.isEnding) return;
-      if (this.#isImpatient || this.admin.isDone) this.#strike(dice.pick(plan.misfortunes));
+      if (this.#isImpatient || this.admin.isDone) this.#strike(dice.pick(plan.faults));
       this.#act();
     });
   }
 
-  #strike(misfortune: ClusterMisfortune): void {
+  #strike(fault: ClusterFault): void {
     const { dice, trace, tally, nodes, controllers, brokers } = this.cluster;
     const node = this.#victim();
-    trace.note(`  ${misfortune}, perhaps of ${node.name}`);
-    tally.count(misfortune);
-    switch (misfortune) {
+    trace.note(`  ${fault}, perhaps of ${node.name}`);
+    tally.count(fault);
+    switch (fault) {
       case 'kill':
         return node.kill();
       case 'powerLoss':
@@ -101,8 +101,8 @@ export class ClusterFate {
         return this.#outages.slow(this.#leader(), controllers, dice.between(100, 2000), this.#while());
       case 'unsteadyFollower':
         return unsteadyFollower(this.cluster, this.#outages);
-      case 'siege':
-        return besiege(this.cluster, this.#outages, this.admin);
+      case 'burst':
+        return startBurst(this.cluster, this.#outages, this.admin);
       case 'deletedTopic':
         return this.admin.deleteSome();
       case 'reassignment':
@@ -112,7 +112,7 @@ export class ClusterFate {
       case 'election':
         return this.admin.electPreferred();
       default:
-        unreachable(misfortune);
+        unreachable(fault);
     }
   }
 

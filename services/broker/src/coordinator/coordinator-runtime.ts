@@ -1,5 +1,5 @@
 /**
- * Runs one loaded core on the log of its partition, under the rules of coordinator-core.ts: decides,
+ * Runs one loaded shard on the log of its partition, under the rules of coordinator-shard.ts: decides,
  * appends, replays, and answers when what an answer rests on is committed.
  *
  *   R2  records are appended and replayed in the turn of their decision; an append that is refused leaves
@@ -12,7 +12,7 @@
  *   R5  ticks come from a timer
  *   R6  an answer for which nothing was written waits until this broker can know whether it leads still
  *
- * Owns: when the core is asked. Does not own: what it decides; loading (shard-loader.ts); who leads
+ * Owns: when the shard is asked. Does not own: what it decides; loading (shard-loader.ts); who leads
  * (coordinator.ts).
  */
 import { InvariantError } from '@barnabas/common';
@@ -21,7 +21,7 @@ import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata
 import { BarnabasError } from '@barnabas/protocol';
 import type { WhenSure } from '../runtime/lifecycle.js';
 import { CommitWaits } from './commit-waits.js';
-import type { CoordinatorCore, CoordinatorDecision, Now, RecordCodec } from './core/coordinator-core.js';
+import type { CoordinatorShard, CoordinatorDecision, Now, RecordCodec } from './core/coordinator-shard.js';
 import type { CoordinatorLog } from './coordinator-log.js';
 import { notCommitted, notWritten, undecided } from './outcome.js';
 import type { Outcome } from './outcome.js';
@@ -29,8 +29,8 @@ import { encodeDecision } from './record-batches.js';
 import { nowOf } from './shard-loader.js';
 
 /** What the shard's owner does besides answering requests. */
-export interface ShardHooks<R, Extra> {
-  /** These stand in the log, and in the core. */
+export interface RuntimeHooks<R, Extra> {
+  /** These stand in the log, and in the shard. */
   written?(records: readonly R[]): void;
   /** A decision was made, whatever became of its records. */
   decided?(decision: Extra): void;
@@ -38,13 +38,13 @@ export interface ShardHooks<R, Extra> {
   turnOver?(): void;
 }
 
-export interface CoordinatorShardOptions<C extends CoordinatorCore<R, Extra>, R, Extra> {
-  readonly core: C;
+export interface CoordinatorRuntimeOptions<C extends CoordinatorShard<R, Extra>, R, Extra> {
+  readonly shard: C;
   readonly log: CoordinatorLog;
   readonly codec: RecordCodec<R>;
-  readonly hooks: ShardHooks<R, Extra>;
+  readonly hooks: RuntimeHooks<R, Extra>;
   readonly commitTimeoutMs: number;
-  /** The core is called at least this often. */
+  /** The shard is called at least this often. */
   readonly longestPauseMs: number;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
@@ -57,22 +57,22 @@ const SCRATCH_BYTES = 4_096;
 /** Before an append that time or metadata asked for is tried again. */
 const RETRY_MS = 500;
 
-export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = unknown> {
+export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra = unknown> {
   readonly #waits: CommitWaits;
   /** For one decision after the other (L3 in coordinator-log.ts): buffers of their own would keep V8 collecting. */
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #stopped: BarnabasError | undefined;
   #tick: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Topics whose removal could not be written down yet; undefined: the core has seen all metadata. */
+  /** Topics whose removal could not be written down yet; undefined: the shard has seen all metadata. */
   #unseen: Map<string, TopicImage> | undefined;
 
-  constructor(private readonly options: CoordinatorShardOptions<C, R, Extra>) {
+  constructor(private readonly options: CoordinatorRuntimeOptions<C, R, Extra>) {
     const { commitTimeoutMs, clock, timers } = options;
     this.#waits = new CommitWaits({ timeoutMs: commitTimeoutMs, clock, timers });
   }
 
-  get core(): C {
-    return this.options.core;
+  get shard(): C {
+    return this.options.shard;
   }
 
   /** Answers that wait for the high watermark. */
@@ -84,7 +84,7 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
     return this.#stopped;
   }
 
-  /** The core is loaded: metadata is looked at, and time begins. `removed`: topics whose end was seen meanwhile. */
+  /** The shard is loaded: metadata is looked at, and time begins. `removed`: topics whose end was seen meanwhile. */
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#unseen = new Map(removed);
     this.#lookAgain();
@@ -99,7 +99,7 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
       this.#lookAgain();
       return;
     }
-    const outcome = this.decide((core, _now, image) => core.metadataChanged(image, changes));
+    const outcome = this.decide((shard, _now, image) => shard.metadataChanged(image, changes));
     if (outcome.kind !== 'answer') {
       this.#unseen = new Map(changes.removedTopics);
       this.#arm();
@@ -122,13 +122,13 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
 
   // --- deciding ---
 
-  decide<T>(decide: (core: C, now: Now, image: MetadataImage) => CoordinatorDecision<R, T, Extra>): Outcome<T> {
+  decide<T>(decide: (shard: C, now: Now, image: MetadataImage) => CoordinatorDecision<R, T, Extra>): Outcome<T> {
     if (this.#stopped !== undefined) return { kind: 'failed', error: this.#stopped };
-    const { core, log, hooks } = this.options;
+    const { shard, log, hooks } = this.options;
     const now = nowOf(this.options.clock);
     let decision: CoordinatorDecision<R, T, Extra>;
     try {
-      decision = decide(core, now, this.options.image());
+      decision = decide(shard, now, this.options.image());
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
       return { kind: 'refused', error, endOffset: log.logEndOffset };
@@ -140,16 +140,16 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
     return { kind: 'answer', response, endOffset: log.logEndOffset, wrote: records.length > 0 };
   }
 
-  /** Gives the core what no record says, and may need one in time. */
-  learn(give: (core: C, now: Now) => void): void {
+  /** Gives the shard what no record says, and may need one in time. */
+  learn(give: (shard: C, now: Now) => void): void {
     if (this.#stopped !== undefined) return;
-    give(this.options.core, nowOf(this.options.clock));
+    give(this.options.shard, nowOf(this.options.clock));
     this.#arm();
   }
 
   /** Appends and replays; says why if not all of it could be appended. */
   #write(records: readonly R[], now: Now): BarnabasError | undefined {
-    const { core, log, codec, hooks, commitTimeoutMs } = this.options;
+    const { shard, log, codec, hooks, commitTimeoutMs } = this.options;
     let batches;
     try {
       const { maxBatchBytes } = log;
@@ -163,19 +163,19 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
     for (const batch of batches) {
       refusal = log.append(batch.bytes, commitTimeoutMs);
       if (refusal !== undefined) break;
-      for (const record of batch.records) core.replay(record, now);
+      for (const record of batch.records) shard.replay(record, now);
       written += batch.records.length;
       hooks.written?.(batch.records);
     }
     if (written > 0) {
-      core.check(written === records.length ? records : records.slice(0, written));
+      shard.check(written === records.length ? records : records.slice(0, written));
       this.#arm();
     }
     return refusal === undefined ? undefined : notWritten(refusal);
   }
 
   /**
-   * Resolves with the answer once it may leave. Rejects with what the core refuses, and with what R2 to R4 say.
+   * Resolves with the answer once it may leave. Rejects with what the shard refuses, and with what R2 to R4 say.
    * `isPatient`: it waits for as long as this broker leads.
    */
   async committed<T>(outcome: Outcome<T>, { isPatient = false } = {}): Promise<T> {
@@ -204,10 +204,10 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
 
   #arm(): void {
     if (this.#stopped !== undefined) return;
-    const { core, longestPauseMs, clock, timers } = this.options;
+    const { shard, longestPauseMs, clock, timers } = this.options;
     const now = clock.monotonic();
     const latest = now + (this.#unseen === undefined ? longestPauseMs : RETRY_MS);
-    const at = Math.min(core.wakeAt, latest);
+    const at = Math.min(shard.wakeAt, latest);
     if (this.#tick !== undefined && this.#tick.at <= at) return;
     this.#tick?.timer.cancel();
     const timer = timers.after(Math.max(0, at - now), () => {
@@ -219,9 +219,9 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
 
   #onTick(): void {
     if (this.#stopped !== undefined) return;
-    const { core, clock, image, hooks } = this.options;
+    const { shard, clock, image, hooks } = this.options;
     const now = nowOf(clock);
-    for (const decision of core.tick(now, image())) {
+    for (const decision of shard.tick(now, image())) {
       // What is refused stays due.
       this.#write(decision.records, now);
       hooks.decided?.(decision);
@@ -231,13 +231,13 @@ export class CoordinatorShard<C extends CoordinatorCore<R, Extra>, R, Extra = un
     hooks.turnOver?.();
   }
 
-  /** Everything that the metadata may mean for the core, where it is not known what it has seen of it. */
+  /** Everything that the metadata may mean for the shard, where it is not known what it has seen of it. */
   #lookAgain(): void {
     const removedTopics = this.#unseen ?? new Map<string, TopicImage>();
-    const outcome = this.decide((core, _now, image) =>
+    const outcome = this.decide((shard, _now, image) =>
       removedTopics.size === 0
-        ? core.metadataChanged(image)
-        : core.metadataChanged(image, { ...NO_CHANGES, base: image, removedTopics }),
+        ? shard.metadataChanged(image)
+        : shard.metadataChanged(image, { ...NO_CHANGES, base: image, removedTopics }),
     );
     if (outcome.kind === 'answer') this.#unseen = undefined;
     this.options.hooks.turnOver?.();

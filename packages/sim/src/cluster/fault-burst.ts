@@ -1,5 +1,5 @@
 /**
- * Besieges one partition: a dozen troubles befall the brokers that lead and follow it at that moment, singly
+ * A burst of faults at one partition: a dozen of them hit the brokers that lead and follow it at that moment, singly
  * or several at once, with pauses from a millisecond to seconds. Races of replication need several things to
  * happen to the same few brokers within one round trip; troubles that fall on the whole cluster seldom meet
  * there.
@@ -18,18 +18,18 @@ const LONGEST_PAUSE_MS = 1500;
 /** Calls of a leader to its controllers of which one may be late. */
 const CALLS = ['AlterPartition', 'AlterPartition', 'BrokerHeartbeat', 'ReportOfflineReplicas'];
 
-interface Besieged {
+interface Target {
   readonly leader: BrokerNode;
   readonly follower: BrokerNode;
 }
 
-export function besiege(cluster: Cluster, outages: Outages, admin: ClusterAdmin): void {
+export function startBurst(cluster: Cluster, outages: Outages, admin: ClusterAdmin): void {
   const at = cluster.dice.pick(cluster.partitions());
-  cluster.trace.note(`  ${at.topic}-${at.partition} is besieged`);
-  new Siege(cluster, outages, admin, at).go(cluster.dice.between(4, MAX_STRIKES));
+  cluster.trace.note(`  ${at.topic}-${at.partition} gets a burst of faults`);
+  new FaultBurst(cluster, outages, admin, at).go(cluster.dice.between(4, MAX_STRIKES));
 }
 
-class Siege {
+class FaultBurst {
   constructor(
     private readonly cluster: Cluster,
     private readonly outages: Outages,
@@ -40,7 +40,7 @@ class Siege {
   go(strikes: number): void {
     const { cluster } = this;
     if (strikes === 0) return;
-    cluster.troubleAfter(this.#ms(1, LONGEST_PAUSE_MS), 'siege', () => {
+    cluster.troubleAfter(this.#ms(1, LONGEST_PAUSE_MS), 'burst', () => {
       const target = this.#target();
       for (let blows = cluster.dice.pick([1, 1, 2, 3]); blows > 0 && target !== undefined; blows--)
         this.#strike(target);
@@ -48,7 +48,7 @@ class Siege {
     });
   }
 
-  #target(): Besieged | undefined {
+  #target(): Target | undefined {
     const { brokers, image, dice } = this.cluster;
     const known = image?.topics.named(this.at.topic)?.partitions[this.at.partition];
     if (known === undefined || known.leader === NO_LEADER || known.replicas.length < 2) return undefined;
@@ -57,18 +57,18 @@ class Siege {
     return leader === undefined || follower === undefined ? undefined : { leader, follower };
   }
 
-  #strike(target: Besieged): void {
+  #strike(target: Target): void {
     const { dice, trace, tally } = this.cluster;
     const blows = this.#blows(target);
     const [what, strike] = dice.pick(blows);
     trace.note(
-      `  siege of ${this.at.topic}-${this.at.partition}: ${what} (${target.leader.name}, ${target.follower.name})`,
+      `  burst at ${this.at.topic}-${this.at.partition}: ${what} (${target.leader.name}, ${target.follower.name})`,
     );
-    tally.count('blows of sieges');
+    tally.count('faults of bursts');
     strike();
   }
 
-  #blows(target: Besieged): readonly (readonly [what: string, strike: () => void])[] {
+  #blows(target: Target): readonly (readonly [what: string, strike: () => void])[] {
     const { outages, admin, cluster, at } = this;
     const { leader, follower } = target;
     const { brokers, controllers, network, dice } = cluster;
@@ -107,7 +107,7 @@ class Siege {
   }
 
   /** What the leader asks for may be done when it is not true any more. */
-  #partWhileLate({ leader, follower }: Besieged): void {
+  #partWhileLate({ leader, follower }: Target): void {
     const { cluster, outages } = this;
     this.#holdUp(leader, cluster.controllers, 'AlterPartition', this.#ms(300, 6000));
     cluster.troubleAfter(this.#ms(50, 2000), 'they part', () => {
@@ -116,7 +116,7 @@ class Siege {
   }
 
   /** The next leader may lack batches that the old leader and another follower have, or that are still on their way. */
-  #leadInTheMidst({ leader, follower }: Besieged): void {
+  #leadInTheMidst({ leader, follower }: Target): void {
     const { cluster, admin, at } = this;
     for (const broker of cluster.brokers) {
       if (cluster.dice.chance(0.7)) this.#holdUp(leader, [broker], 'Replicate answer', this.#ms(100, 2000));
@@ -125,7 +125,7 @@ class Siege {
   }
 
   /** The first leader leads again, and may remember what followers had before; part of that is gone. */
-  #leadForAMoment({ leader, follower }: Besieged): void {
+  #leadForAMoment({ leader, follower }: Target): void {
     const { cluster, admin, at } = this;
     this.#leadInTheMidst({ leader, follower });
     cluster.troubleAfter(this.#ms(200, 1000), 'the first leads again', () => admin.lead(at, leader.id));

@@ -1,10 +1,10 @@
 /** What goes wrong with a quorum, and the operator who starts nodes again. */
 import { unreachable } from '@barnabas/common';
-import type { Misfortune } from './plan.js';
+import type { Fault } from './plan.js';
 import type { Quorum } from './quorum.js';
 import type { QuorumNode } from './quorum-node.js';
 
-export class QuorumFate {
+export class QuorumNemesis {
   constructor(private readonly quorum: Quorum) {
     this.#act();
     this.#operate();
@@ -17,20 +17,20 @@ export class QuorumFate {
 
   #act(): void {
     const { scheduler, dice, plan } = this.quorum;
-    if (plan.misfortunes.length === 0) return;
-    scheduler.after(dice.between(1, 2 * plan.misfortuneEveryMs), 'fate', () => {
+    if (plan.faults.length === 0) return;
+    scheduler.after(dice.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
       if (this.quorum.isEnding) return;
-      this.#strike(dice.pick(plan.misfortunes));
+      this.#strike(dice.pick(plan.faults));
       this.#act();
     });
   }
 
-  #strike(misfortune: Misfortune): void {
+  #strike(fault: Fault): void {
     const { dice, nodes, trace, tally } = this.quorum;
     const node = dice.chance(0.5) ? dice.pick(nodes) : this.#leader();
-    trace.note(`  ${misfortune} of node ${node.id}`);
-    tally.count(misfortune);
-    switch (misfortune) {
+    trace.note(`  ${fault} of node ${node.id}`);
+    tally.count(fault);
+    switch (fault) {
       case 'powerLoss':
         return node.losePower(dice.chance(0.5));
       case 'kill':
@@ -52,7 +52,7 @@ export class QuorumFate {
       case 'split':
         return this.#cutOff(nodes.filter(() => dice.chance(0.5)));
       default:
-        unreachable(misfortune);
+        unreachable(fault);
     }
   }
 
