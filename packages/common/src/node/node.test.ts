@@ -1,3 +1,4 @@
+import * as prometheus from 'prom-client';
 import { deferred } from '../deferred.js';
 import { createPinoLogger } from './pino-logger.js';
 import type { LogLevel } from './pino-logger.js';
@@ -48,6 +49,40 @@ describe('Prometheus metrics', () => {
     expect(text).toContain('s 9');
     expect(text).toContain('h_seconds_bucket{le="1"} 1');
     expect(text).toContain('h_seconds_bucket{le="0.1"} 0');
+  });
+
+  it("writes the page that prom-client's own counters and histograms write", async () => {
+    const metrics = new PrometheusMetrics({ processMetrics: false, labels: { node: 1 } });
+    const registry = new prometheus.Registry();
+    registry.setDefaultLabels({ node: 1 });
+    const buckets = [0.1, 1, 2.5];
+    for (const labels of [[], ['a'], ['a', 'b']]) {
+      const [sums, times] = [`c${labels.length}_total`, `h${labels.length}_seconds`];
+      const common = { help: 'so "it" is', labelNames: labels, registers: [registry] };
+      const counter = new prometheus.Counter({ name: sums, ...common });
+      const histogram = new prometheus.Histogram({ name: times, buckets, ...common });
+      const ownCounter = metrics.counter({ name: sums, help: common.help, labels });
+      const ownHistogram = metrics.histogram({ name: times, help: common.help, labels, buckets });
+      for (const [at, value] of [0, 0.1, 0.25, 1, 2.5, 7, 0.5].entries()) {
+        const set = Object.fromEntries(labels.map((name) => [name, ['x', 'a "b"\n', 3][at % 3] ?? '']));
+        counter.inc(set, value);
+        ownCounter.add(value, set);
+        histogram.observe(set, value);
+        ownHistogram.observe(value, set);
+      }
+    }
+    // The order of labels means nothing.
+    const lines = (page: string) =>
+      page.split('\n').map((line) => line.replace(/\{(.*)\}/, (_, all: string) => all.split(',').sort().join()));
+    expect(lines(await metrics.expose())).toEqual(lines(await registry.metrics()));
+  });
+
+  it('refuses what would spoil a sum for good, and labels that a metric has not', () => {
+    const metrics = new PrometheusMetrics({ processMetrics: false });
+    const counter = metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] });
+    for (const amount of [-1, NaN, Infinity]) expect(() => counter.add(amount)).toThrow('cannot grow');
+    expect(() => counter.add(1, { topik: 't' })).toThrow('has no label topik');
+    expect(() => metrics.histogram({ name: 'h', help: 'h', buckets: [1] }).observe(NaN)).toThrow('cannot count');
   });
 
   it('shows of changing labels those of the moment', async () => {

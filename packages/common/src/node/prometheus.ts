@@ -1,15 +1,8 @@
-/**
- * The metrics port over prom-client. One registry serves all roles of a process.
- *
- * Bounded: a counter, gauge or histogram keeps MAX_SERIES sets of labels. Further sets are counted together,
- * with OTHERS as the value of each label.
- */
+/** The metrics port over prom-client. One registry serves all roles of a process. Sets of labels are bounded (counted-series.ts). */
 import { performance } from 'node:perf_hooks';
 import * as prometheus from 'prom-client';
 import type { Labels, MetricOptions, Metrics, Sample } from '../metrics.js';
-
-const MAX_SERIES = 2_000;
-const OTHERS = '(others)';
+import { CountedBuckets, CountedSum, Series } from './counted-series.js';
 
 export interface MetricDescription {
   readonly name: string;
@@ -21,14 +14,14 @@ export interface MetricDescription {
 /** What prom-client keeps beside the values; its types leave that out. */
 interface StoredMetric {
   readonly name: string;
+  readonly type: string;
   readonly help: string;
   readonly labelNames?: readonly string[];
 }
 
 export class PrometheusMetrics implements Metrics {
   readonly #registry = new prometheus.Registry();
-  /** Sets of labels in use, by metric. */
-  readonly #series = new Map<string, Set<string>>();
+  readonly #gauges = new Map<string, Series<Labels>>();
 
   /** `labels`: for every sample, where the page is one of several that are shown together. */
   constructor(options: { readonly processMetrics: boolean; readonly labels?: Labels }) {
@@ -39,15 +32,15 @@ export class PrometheusMetrics implements Metrics {
   }
 
   counter(options: MetricOptions) {
-    const counter = this.#once(options.name, () => new prometheus.Counter(this.#config(options)));
-    const bounded = this.#bounded(options);
-    return { add: (amount: number, labels = {}) => counter.inc(bounded(labels), amount) };
+    const { add } = this.#once(options.name, () => new CountedSum(options));
+    return { add };
   }
 
   gauge(options: MetricOptions) {
     const gauge = this.#once(options.name, () => new prometheus.Gauge(this.#config(options)));
-    const bounded = this.#bounded(options);
-    return { set: (value: number, labels = {}) => gauge.set(bounded(labels), value) };
+    const bounded = this.#gauges.get(options.name) ?? new Series(options, (labels) => labels);
+    this.#gauges.set(options.name, bounded);
+    return { set: (value: number, labels = {}) => gauge.set(bounded.of(labels), value) };
   }
 
   sampled(options: MetricOptions, read: () => number): void {
@@ -72,10 +65,8 @@ export class PrometheusMetrics implements Metrics {
   }
 
   histogram(options: MetricOptions & { readonly buckets: readonly number[] }) {
-    const config = { ...this.#config(options), buckets: [...options.buckets] };
-    const histogram = this.#once(options.name, () => new prometheus.Histogram(config));
-    const bounded = this.#bounded(options);
-    return { observe: (value: number, labels = {}) => histogram.observe(bounded(labels), value) };
+    const { observe } = this.#once(options.name, () => new CountedBuckets(options));
+    return { observe };
   }
 
   /** The Prometheus text exposition of everything in this registry. */
@@ -87,17 +78,7 @@ export class PrometheusMetrics implements Metrics {
   describe(): readonly MetricDescription[] {
     const metrics = this.#registry.getMetricsAsArray() as unknown as readonly StoredMetric[];
     return metrics
-      .map((metric) => ({
-        name: metric.name,
-        help: metric.help,
-        labels: metric.labelNames ?? [],
-        type:
-          metric instanceof prometheus.Counter
-            ? 'counter'
-            : metric instanceof prometheus.Histogram
-              ? 'histogram'
-              : 'gauge',
-      }))
+      .map(({ name, help, labelNames: labels = [], type }) => ({ name, help, labels, type }))
       .sort((one, other) => (one.name < other.name ? -1 : 1));
   }
 
@@ -114,21 +95,6 @@ export class PrometheusMetrics implements Metrics {
     };
   }
 
-  #bounded({ name, labels: names = [] }: MetricOptions): (labels: Labels) => Labels {
-    if (names.length === 0) return (labels) => labels;
-    const known = this.#series.get(name) ?? new Set<string>();
-    this.#series.set(name, known);
-    const others = Object.fromEntries(names.map((label) => [label, OTHERS]));
-    return (labels) => {
-      let key = '';
-      for (const label of names) key += `${labels[label] ?? ''}\n`;
-      if (known.has(key)) return labels;
-      if (known.size >= MAX_SERIES) return others;
-      known.add(key);
-      return labels;
-    };
-  }
-
   #countBusyTime(): void {
     new prometheus.Counter({
       ...this.#config({
@@ -142,7 +108,9 @@ export class PrometheusMetrics implements Metrics {
     });
   }
 
-  #once<T extends prometheus.Metric>(name: string, make: () => T): T {
-    return (this.#registry.getSingleMetric(name) as T | undefined) ?? make();
+  #once<T extends object>(name: string, make: () => T): T {
+    const metric = (this.#registry.getSingleMetric(name) as T | undefined) ?? make();
+    this.#registry.registerMetric(metric as prometheus.Metric);
+    return metric;
   }
 }

@@ -1,0 +1,135 @@
+/**
+ * Counters and histograms for prom-client's registry, which writes their page. They count in plain numbers: prom-client's
+ * own check, sort and join the labels at each count, and a broker counts ten times for each batch.
+ *
+ * Bounded: a metric keeps MAX_SERIES sets of labels. Further sets are counted together, with OTHERS as the value of each label.
+ */
+import type { Counter, Histogram, Labels, MetricOptions } from '../metrics.js';
+
+const MAX_SERIES = 2_000;
+const OTHERS = '(others)';
+const NO_LABELS: Labels = {};
+
+/** What a metric keeps for each set of labels. */
+export class Series<T> {
+  readonly #byKey = new Map<string, T>();
+  readonly #names: readonly string[];
+
+  constructor(
+    private readonly metric: MetricOptions,
+    private readonly make: (labels: Labels) => T,
+  ) {
+    this.#names = metric.labels ?? [];
+    if (this.#names.length === 0) this.of(NO_LABELS);
+  }
+
+  all(): Iterable<T> {
+    return this.#byKey.values();
+  }
+
+  of(labels: Labels): T {
+    return this.#byKey.get(this.#keyOf(labels)) ?? this.#add(labels);
+  }
+
+  #keyOf(labels: Labels): string {
+    let key: string | undefined;
+    for (const name of this.#names) {
+      const value = String(labels[name] ?? '');
+      key = key === undefined ? value : `${key}\n${value}`;
+    }
+    return key ?? '';
+  }
+
+  #add(given: Labels): T {
+    const unknown = Object.keys(given).find((name) => !this.#names.includes(name));
+    if (unknown !== undefined) throw new Error(`the metric ${this.metric.name} has no label ${unknown}`);
+    const isFull = this.#byKey.size >= MAX_SERIES;
+    const labels = isFull ? Object.fromEntries(this.#names.map((name) => [name, OTHERS])) : { ...given };
+    const key = this.#keyOf(labels);
+    const series = this.#byKey.get(key) ?? this.make(labels);
+    this.#byKey.set(key, series);
+    return series;
+  }
+}
+
+/** A line of the page. */
+interface Line {
+  readonly metricName: string;
+  readonly labels: Labels;
+  readonly value: number;
+}
+
+/** A metric as the registry reads it. */
+abstract class Counted {
+  abstract readonly type: string;
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+
+  constructor({ name, help, labels = [] }: MetricOptions) {
+    if (!/^[a-zA-Z_:][\w:]*$/.test(name)) throw new Error(`${name} is no name of a metric`);
+    this.name = name;
+    this.help = help;
+    this.labelNames = labels;
+  }
+
+  get(): { readonly name: string; readonly help: string; readonly type: string; readonly values: readonly Line[] } {
+    return { name: this.name, help: this.help, type: this.type, values: [...this.lines()] };
+  }
+
+  protected abstract lines(): Iterable<Line>;
+}
+
+export class CountedSum extends Counted implements Counter {
+  readonly type = 'counter';
+  readonly #series: Series<{ readonly labels: Labels; sum: number }>;
+
+  constructor(options: MetricOptions) {
+    super(options);
+    this.#series = new Series(options, (labels) => ({ labels, sum: 0 }));
+  }
+
+  readonly add = (amount: number, labels = NO_LABELS): void => {
+    if (!(amount >= 0 && amount < Infinity)) throw new Error(`the counter ${this.name} cannot grow by ${amount}`);
+    this.#series.of(labels).sum += amount;
+  };
+
+  protected *lines(): Iterable<Line> {
+    for (const { labels, sum } of this.#series.all()) yield { metricName: this.name, labels, value: sum };
+  }
+}
+
+export class CountedBuckets extends Counted implements Histogram {
+  readonly type = 'histogram';
+  readonly #bounds: readonly number[];
+  /** `counts`: of each bucket alone, and last of what is above all. */
+  readonly #series: Series<{ readonly labels: Labels; readonly counts: Float64Array; sum: number }>;
+
+  constructor(options: MetricOptions & { readonly buckets: readonly number[] }) {
+    super(options);
+    this.#bounds = [...options.buckets, Infinity];
+    this.#series = new Series(options, (labels) => ({ labels, counts: new Float64Array(this.#bounds.length), sum: 0 }));
+  }
+
+  readonly observe = (value: number, labels = NO_LABELS): void => {
+    if (!Number.isFinite(value)) throw new Error(`the histogram ${this.name} cannot count ${value}`);
+    const series = this.#series.of(labels);
+    let bucket = 0;
+    while (value > (this.#bounds[bucket] ?? Infinity)) bucket++;
+    series.counts[bucket] = (series.counts[bucket] ?? 0) + 1;
+    series.sum += value;
+  };
+
+  protected *lines(): Iterable<Line> {
+    for (const { labels, counts, sum } of this.#series.all()) {
+      let count = 0;
+      for (const [bucket, bound] of this.#bounds.entries()) {
+        count += counts[bucket] ?? 0;
+        const le = bound === Infinity ? '+Inf' : bound;
+        yield { metricName: `${this.name}_bucket`, labels: { le, ...labels }, value: count };
+      }
+      yield { metricName: `${this.name}_sum`, labels, value: sum };
+      yield { metricName: `${this.name}_count`, labels, value: count };
+    }
+  }
+}
