@@ -213,6 +213,22 @@ describe('the tail cache', () => {
     }
   });
 
+  it('keeps few large batches once they are written, and the small ones of other logs', () => {
+    const cache = new TailCache(64 * 1024 * 1024);
+    const [slow, fast] = [cache.newTail(), cache.newTail()];
+    const append = (tail: typeof slow, baseOffset: number, size: number) => {
+      const bytes = batchOf(['v'.repeat(size)], { baseOffset });
+      tail.append({ header: readBatchHeader(bytes), bytes });
+    };
+    append(slow, 0, 100);
+    slow.written(1, true);
+    for (let offset = 0; offset < 20; offset++) append(fast, offset, 1_000_000);
+    fast.written(3, true);
+    expect(fast.startOffset).toBe(0);
+    fast.written(20, true);
+    expect([slow.startOffset, fast.startOffset]).toEqual([0, 16]);
+  });
+
   it('serves the same bytes that it was given', () => {
     const tail = new TailCache(1000).newTail();
     const bytes = batchOf(['hello']);

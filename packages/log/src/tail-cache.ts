@@ -5,6 +5,10 @@
  * disk yet is never dropped: it is nowhere else. Such batches may exceed the cap; back-pressure
  * bounds them. Batches read from here were checked when they came and are not checked again.
  *
+ * Large batches that are on disk have a lower cap. The operating system has their file in its cache, and they come so fast
+ * that buffers which are kept for longer outlive V8's young generation: it then collects the whole heap after each 64 MiB,
+ * for a fifth of a broker's processor time.
+ *
  * Invariants: a log's batches here are contiguous and end at its log end (or there are none);
  * `bytes` is the sum of their sizes.
  */
@@ -12,14 +16,50 @@ import { assert, firstNotBefore } from '@barnabas/common';
 import type { PlannedBatch } from './append-plan.js';
 import type { ReadRequest, ReadResult } from './types.js';
 
+const LARGE_BATCH_BYTES = 8 * 1024;
+const MAX_LARGE_BYTES = 4 * 1024 * 1024;
+
 interface CachedBatch extends PlannedBatch {
   readonly tail: LogTail;
+  /** Its place in the order in which batches were written; -1: it is not on disk. */
+  number: number;
+  older: CachedBatch | undefined;
+  newer: CachedBatch | undefined;
+}
+
+/**
+ * Batches that are on disk, oldest first over all logs. A linked list and no Set: the tables that a Set has outgrown keep
+ * their entries alive until the whole heap is collected.
+ */
+class WrittenBatches {
+  oldest: CachedBatch | undefined;
+  #newest: CachedBatch | undefined;
+  bytes = 0;
+
+  add(batch: CachedBatch): void {
+    batch.older = this.#newest;
+    if (this.#newest === undefined) this.oldest = batch;
+    else this.#newest.newer = batch;
+    this.#newest = batch;
+    this.bytes += batch.bytes.length;
+  }
+
+  delete(batch: CachedBatch): void {
+    const { older, newer } = batch;
+    if (older === undefined) this.oldest = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
+    batch.older = batch.newer = undefined;
+    this.bytes -= batch.bytes.length;
+  }
 }
 
 export class TailCache {
-  /** Oldest first over all logs: a Set keeps the order of insertion. */
-  readonly #evictable = new Set<CachedBatch>();
+  readonly #small = new WrittenBatches();
+  readonly #large = new WrittenBatches();
   #bytes = 0;
+  #written = 0;
 
   constructor(readonly maxBytes: number) {}
 
@@ -34,21 +74,29 @@ export class TailCache {
         this.#bytes += batch.bytes.length;
       },
       written: (batch) => {
-        this.#evictable.add(batch);
+        if (batch.number >= 0) return;
+        batch.number = this.#written++;
+        this.#listOf(batch).add(batch);
       },
       removed: (batch) => {
         this.#bytes -= batch.bytes.length;
-        this.#evictable.delete(batch);
+        if (batch.number >= 0) this.#listOf(batch).delete(batch);
       },
-      trim: () => this.#evict(),
+      trim: () => {
+        for (let batch = this.#nextToGo(); batch !== undefined; batch = this.#nextToGo()) batch.tail.dropThrough(batch);
+      },
     });
   }
 
-  #evict(): void {
-    for (const batch of this.#evictable) {
-      if (this.#bytes <= this.maxBytes) return;
-      batch.tail.dropThrough(batch);
-    }
+  #listOf({ bytes }: CachedBatch): WrittenBatches {
+    return bytes.length > LARGE_BATCH_BYTES ? this.#large : this.#small;
+  }
+
+  #nextToGo(): CachedBatch | undefined {
+    const [small, large] = [this.#small.oldest, this.#large.oldest];
+    if (this.#large.bytes > MAX_LARGE_BYTES) return large;
+    if (this.#bytes <= this.maxBytes) return undefined;
+    return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
   }
 }
 
@@ -61,8 +109,8 @@ interface CacheEvents {
 
 /** One log's part of the cache. */
 export class LogTail {
-  #batches: CachedBatch[] = [];
-  /** Batches before this index are gone; the array is cut when they are many. */
+  readonly #batches: (CachedBatch | undefined)[] = [];
+  /** Slots before this index are empty; the array is cut when they are many. */
   #first = 0;
   #writtenEndOffset = 0;
 
@@ -79,7 +127,8 @@ export class LogTail {
       baseOffset: batch.header.baseOffset,
       lastOffset: last?.lastOffset,
     });
-    const cached = { ...batch, tail: this };
+    const { header, bytes } = batch;
+    const cached = { header, bytes, tail: this, number: -1, older: undefined, newer: undefined };
     this.#batches.push(cached);
     this.cache.added(cached);
   }
@@ -123,11 +172,11 @@ export class LogTail {
     while (this.#first < this.#batches.length) {
       const oldest = this.#batches[this.#first];
       if (oldest === undefined || oldest.header.baseOffset > batch.header.baseOffset) break;
-      this.#first++;
+      this.#batches[this.#first++] = undefined;
       this.cache.removed(oldest);
     }
     if (this.#first * 2 > this.#batches.length) {
-      this.#batches = this.#batches.slice(this.#first);
+      this.#batches.splice(0, this.#first);
       this.#first = 0;
     }
   }
@@ -135,7 +184,7 @@ export class LogTail {
   /** Drops what lies below the offset and is on disk: other batches stand there now. */
   forgetBelow(offset: number): void {
     const last = this.#batches[this.#indexOf(Math.min(offset, this.#writtenEndOffset)) - 1];
-    if (last !== undefined && this.#first < this.#batches.length) this.dropThrough(last);
+    if (last !== undefined) this.dropThrough(last);
   }
 
   /** Drops everything: the log was truncated, went offline or is closed. */
@@ -147,6 +196,6 @@ export class LogTail {
 
   /** The index of the batch that holds the offset, or of the first behind it. */
   #indexOf(offset: number): number {
-    return firstNotBefore(this.#batches, (batch) => batch.header.lastOffset < offset, this.#first);
+    return firstNotBefore(this.#batches, (batch) => (batch?.header.lastOffset ?? -1) < offset, this.#first);
   }
 }

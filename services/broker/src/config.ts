@@ -425,7 +425,7 @@ export const brokerConfig = defineConfig(
     }),
     'barnabas.log.tail.cache.bytes': key(long({ min: 0 }), {
       default: 64 * MiB,
-      doc: 'Memory for recent batches, over all partitions, from which consumers at the end are served.',
+      doc: 'Memory for recent batches, over all partitions, from which consumers at the end are served. Batches over 8 KiB that are on disk take 4 MiB of it at most: older ones are read from the page cache.',
     }),
   },
   [
