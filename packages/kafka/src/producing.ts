@@ -102,14 +102,12 @@ export class Producing {
     else known.push(part);
   }
 
-  async #send(channel: Channel, terms: Terms, parts: readonly Part[]): Promise<void> {
+  async #send(channel: Channel, { acks, timeoutMs, transactionalId }: Terms, parts: readonly Part[]): Promise<void> {
     try {
-      const entries = parts.map((part) => {
-        const { topic, partition } = part;
-        const batch = markCompressed(part.records);
-        return v1.ProduceEntry.create({ topic, partition, payload: { $case: 'batch', batch } });
+      const entries = parts.map(({ topic, partition, records }): v1.ProduceEntry => {
+        return { topic, partition, payload: { $case: 'batch', batch: markCompressed(records) } };
       });
-      const results = await this.#line(channel).send(v1.ProduceRequest.create({ ...terms, entries }));
+      const results = await this.#line(channel).send({ acks, timeoutMs, transactionalId, entries });
       for (const result of results) {
         const part = parts[result.entry];
         if (part !== undefined) part.result = result;

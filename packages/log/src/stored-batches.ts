@@ -88,8 +88,8 @@ async function batchAround(store: KeyValueStore, offset: number): Promise<Stored
  */
 export async function readBatches(store: KeyValueStore, request: ReadRequest): Promise<ReadResult> {
   const { offset, maxBytes, maxOffset } = request;
-  const range = { gte: keyBehindSegmentEnd(offset), lt: keyAt(maxOffset) };
-  const { entries } = await store.readChunk({ ...range, chunkBytes: Math.max(1, maxBytes) });
+  const chunkBytes = Math.max(1, maxBytes);
+  const { entries } = await store.readChunk({ gte: keyBehindSegmentEnd(offset), lt: keyAt(maxOffset), chunkBytes });
   const selection = new Selection(request);
   const [first] = entries;
   if (first === undefined || keyOf(first).offset !== offset) {

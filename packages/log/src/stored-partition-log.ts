@@ -346,8 +346,8 @@ export class StoredPartitionLog implements PartitionLog {
     this.#health.mustBeUsable();
     const plan = planLeaderAppend(this.#state, this.currentConfig, batches, options, this.#conditionView);
     if (plan.kind === 'append') {
-      const result = this.#append(plan.batches, options.now, true);
-      return { ...result, logAppendTime: plan.logAppendTime, duplicate: false };
+      const { baseOffset, lastOffset, stable } = this.#append(plan.batches, options.now, true);
+      return { baseOffset, lastOffset, logAppendTime: plan.logAppendTime, duplicate: false, stable };
     }
     const { baseOffset, lastOffset } = plan;
     const stable = lastOffset < this.stableEndOffset ? Promise.resolve() : this.#writer.whenStable();

@@ -232,12 +232,13 @@ export class ValueFileStore implements KeyValueStore {
     const before = this.#written;
     const position = current.end;
     const head = encodeWrite(puts, position, current.synced);
-    const values = puts.flatMap(({ value }) => (value.length === 0 ? [] : [value]));
+    const pieces: Uint8Array[] = [head];
+    for (const { value } of puts) if (value.length > 0) pieces.push(value);
     current.end += head.length;
     const places = puts.map((put) => this.#place(put, current));
     const { end } = current;
     try {
-      await current.file.write([head, ...values], position, { sync });
+      await current.file.write(pieces, position, { sync });
     } catch (error) {
       // What is behind half a write could not be read.
       this.#fail(error);
