@@ -16,7 +16,6 @@ export const RAFT_DEFAULTS: RaftConfig = {
   keepBehindSnapshotBytes: 4 * MIB,
   snapshotChunkBytes: MIB / 4,
   snapshotWindowChunks: 8,
-  leaseClockDriftMs: 0,
 };
 
 /** Elections are counted in ticks; the finer they are, the rarer two nodes stand at the same time. */
@@ -40,7 +39,7 @@ export function ticksOf(config: RaftConfig): Ticks {
 export function checkedConfig(given: Partial<RaftConfig> = {}): RaftConfig {
   const config = { ...RAFT_DEFAULTS, ...given };
   for (const [key, value] of Object.entries(config) as [keyof RaftConfig, number][]) {
-    const least = key === 'keepBehindSnapshotBytes' || key === 'leaseClockDriftMs' ? 0 : 1;
+    const least = key === 'keepBehindSnapshotBytes' ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < least) {
       throw new BarnabasError('INVALID_CONFIG', `${key} must be a whole number from ${least} on, not ${value}`);
     }
@@ -49,12 +48,6 @@ export function checkedConfig(given: Partial<RaftConfig> = {}): RaftConfig {
     throw new BarnabasError(
       'INVALID_CONFIG',
       `the election time-out (${config.electionTimeoutMs} ms) must be at least five times the heartbeat interval (${config.heartbeatIntervalMs} ms)`,
-    );
-  }
-  if (config.leaseClockDriftMs * 2 > config.electionTimeoutMs) {
-    throw new BarnabasError(
-      'INVALID_CONFIG',
-      `clocks that may drift by ${config.leaseClockDriftMs} ms within an election time-out of ${config.electionTimeoutMs} ms leave no lease: it is at most half of it`,
     );
   }
   return config;

@@ -45,7 +45,6 @@ export async function startRaft(options: RaftOptions, parts: RaftParts = {}): Pr
       maxInflightAppends: config.maxInflightAppends,
       maxInflightBytes: config.maxInflightBytes,
       keepBehindSnapshotBytes: config.keepBehindSnapshotBytes,
-      leaseDriftTicks: config.leaseClockDriftMs === 0 ? undefined : Math.ceil(config.leaseClockDriftMs / tickMs),
     },
     recovered,
     parts.rules ?? new Rules(),

@@ -113,14 +113,6 @@ export interface ProposeOptions {
   readonly term?: number;
 }
 
-export interface ReadBarrierOptions {
-  /**
-   * Answer at once while this leader holds a lease, without asking the others. Only where leases are
-   * switched on (`leaseClockDriftMs`); without a lease in force, as if it had not been asked for.
-   */
-  readonly lease?: boolean;
-}
-
 /** Whom a change of the quorum's membership is about. */
 export interface ReplicaKey {
   readonly id: number;
@@ -153,7 +145,7 @@ export interface RaftNode {
    * Resolves with an applied index, once this node has proved that it still led after the call was
    * made: what the state machine shows then is linearizable. Rejects with NOT_CONTROLLER.
    */
-  readBarrier(options?: ReadBarrierOptions): Promise<number>;
+  readBarrier(): Promise<number>;
   /**
    * Makes a voter of a node that follows as an observer: it becomes a learner, catches up, is promoted.
    * Resolves when the promotion is committed. After a failure that came late it may have remained a
@@ -213,12 +205,6 @@ export interface RaftConfig {
   readonly snapshotChunkBytes: number;
   /** Pieces of a snapshot on their way to one follower that have not been answered. */
   readonly snapshotWindowChunks: number;
-  /**
-   * By how much two nodes' clocks may disagree on the length of an election time-out. Switches reads by
-   * lease on where it is not 0; the same on all nodes, and at most half the election time-out. A node
-   * that was started with leases votes for no candidate during its first election time-out.
-   */
-  readonly leaseClockDriftMs: number;
 }
 
 export interface RaftOptions {

@@ -59,7 +59,6 @@ export class Follower implements Role {
     });
     node.leaderId = leaderId;
     node.electionElapsed = 0;
-    node.ticksSinceLeader = 0;
   }
 
   #append(message: Append): void {

@@ -11,7 +11,7 @@
  *   ignoring the pre-vote's term check         grantsPreVote
  *   applying a snapshot backwards              takesSnapshot
  *   a membership change without a quorum       heldByQuorum; admitsChange for the known single-server bug
- *   a stale lease read                         holdsLease
+ *   a read that no majority has confirmed      provesRead
  * Acknowledging before the disk has it is a matter of the store that the driver is given.
  */
 export { EMPTY_STATE } from './node-state.js';
@@ -31,7 +31,7 @@ export type { TransferRefusal } from './leader.js';
 export { entryBytes } from './raft-log.js';
 export type { RaftLog } from './raft-log.js';
 export { RaftCore } from './raft-core.js';
-export type { CoreStatus, ReadOptions } from './raft-core.js';
+export type { CoreStatus } from './raft-core.js';
 export { Rules } from './rules.js';
 export type { Elector } from './rules.js';
 export * from './types.js';

@@ -10,9 +10,8 @@
  *   LE2  it counts replicas only of entries of its own term (Raft paper, 5.4.2), itself only when its disk has them
  *   LE3  it counts voters of the configuration in force, and itself only if it is one of them
  *   LE4  one change of the membership at a time, each begun after an entry of its own term is committed
- *   LE5  once it has told another voter to stand for election, it has no lease for the rest of its term
  * Its messages to followers are made in followers.ts.
- * Protocol: docs/protocols/raft.md, sections 3 to 8.
+ * Protocol: docs/protocols/raft.md, sections 3 to 7.
  */
 import { changed, encodeConfiguration, memberOf } from './configuration.js';
 import type { ChangeRefusal } from './configuration.js';
@@ -39,8 +38,6 @@ export class Leader implements Role {
   /** The no-op at the beginning of this leader's term. */
   #termStartIndex = 0;
   #transfer: Transfer | undefined;
-  /** In this term another voter was told to stand for election, and may do so at any time. */
-  #leaseOver = false;
 
   constructor(readonly node: NodeState) {
     this.followers = new Followers(node);
@@ -127,12 +124,6 @@ export class Leader implements Role {
     this.#barriers.add(id);
   }
 
-  /** As addBarrier, but answered at once where this leader holds a lease now. */
-  addLeaseRead(id: number, now: number): void {
-    if (this.#holdsLease(now)) this.#proven.push({ id, index: this.node.log.commitIndex });
-    else this.#barriers.add(id);
-  }
-
   takeProven(): Ready['reads'] {
     const proven = this.#proven;
     this.#proven = [];
@@ -162,14 +153,11 @@ export class Leader implements Role {
     return this.#termStartIndex;
   }
 
-  /** `now` is the time on the clock of leases. */
-  flush(now: number): void {
+  flush(): void {
     const { node } = this;
-    // With leases, each heartbeat is a round, so that its answers renew the lease.
-    const renews = this.#heartbeatDue && node.options.leaseDriftTicks !== undefined;
-    const begins = this.commitsOwnTerm && (this.#barriers.isDue || renews);
+    const begins = this.commitsOwnTerm && this.#barriers.isDue;
     if (begins) {
-      this.#barriers.begin(node.log.commitIndex, now);
+      this.#barriers.begin(node.log.commitIndex);
       this.#proveBarriers();
     }
     if (begins || this.#heartbeatDue) this.followers.sendHeartbeats(this.#barriers.round);
@@ -240,13 +228,12 @@ export class Leader implements Role {
   }
 
   #tell(target: Progress): void {
-    // The message may arrive at any later time, and voters that trust this leader then vote for the target all the same.
-    this.#leaseOver = true;
     this.node.send(target.member, { type: 'timeoutNow' });
   }
 
   #proveBarriers(): void {
-    this.#proven.push(...this.#barriers.confirm(this.#confirmedRound()));
+    const confirmedRound = this.#confirmedRound();
+    this.#proven.push(...this.#barriers.confirm((round) => this.node.rules.provesRead(round, confirmedRound)));
   }
 
   #confirmedRound(): number {
@@ -254,16 +241,5 @@ export class Leader implements Role {
     return node.voters.reachedByMajority((id) =>
       id === node.id ? this.#barriers.round : (this.followers.get(id)?.confirmedRound ?? 0),
     );
-  }
-
-  #holdsLease(now: number): boolean {
-    const { options, rules, isVoter } = this.node;
-    if (options.leaseDriftTicks === undefined || this.#leaseOver || this.#transfer !== undefined) return false;
-    if (!this.commitsOwnTerm || !isVoter) return false;
-    const heardAt = this.#barriers.begunAt(this.#confirmedRound());
-    // Where ticks are counted, up to one is under way here that is not counted yet, and one there is
-    // counted that had begun before the heartbeat came.
-    const leaseTicks = options.electionTicks - options.leaseDriftTicks - 2;
-    return heardAt !== undefined && rules.holdsLease(now, heardAt, leaseTicks);
   }
 }

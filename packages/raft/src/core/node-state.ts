@@ -25,11 +25,6 @@ export interface CoreOptions {
   readonly maxInflightBytes: number;
   /** Bytes of log kept in memory behind a snapshot. */
   readonly keepBehindSnapshotBytes: number;
-  /**
-   * Ticks that a node's clock may count fewer than another's while the other counts an election
-   * time-out; from 0 up to electionTicks. Undefined: no leases. All nodes of a quorum have the same.
-   */
-  readonly leaseDriftTicks: number | undefined;
   readonly random: Random;
 }
 
@@ -65,8 +60,6 @@ export class NodeState implements ReplicaId {
   electionElapsed = 0;
   /** This time's patience. */
   electionTimeout = 0;
-  /** Ticks since a leader of any term was heard; kept where leases may rest on it. */
-  ticksSinceLeader: number;
   #term: number;
   #votedFor: NodeId | undefined;
   #voters: Voters;
@@ -85,8 +78,6 @@ export class NodeState implements ReplicaId {
     this.persistence = new Persistence(this.id, this.log);
     this.#term = recovered.hardState.term;
     this.#votedFor = recovered.hardState.votedFor;
-    // Before it crashed it may have answered a leader, whose lease rests on that answer.
-    this.ticksSinceLeader = recovered.hardState.term > 0 ? 0 : Number.POSITIVE_INFINITY;
     this.#votersOf = this.log.configuration;
     this.#voters = this.#votersNow();
     assert(this.log.lastTerm <= this.#term, 'no entry on disk is from a later term than the term on disk', {
@@ -159,17 +150,7 @@ export class NodeState implements ReplicaId {
 
   /** Whether this node has heard a leader lately: it then grants no vote that would unseat that leader. */
   get trustsLeader(): boolean {
-    return this.promisesLease || (this.leaderId !== undefined && this.electionElapsed < this.options.electionTicks);
-  }
-
-  /**
-   * With leases on, a leader may answer reads because this node has promised not to vote against it. The promise holds
-   * for an election time-out after the leader's last message. Neither a message of a later term nor a restart of this
-   * node ends it early.
-   */
-  get promisesLease(): boolean {
-    const { electionTicks, leaseDriftTicks } = this.options;
-    return leaseDriftTicks !== undefined && this.ticksSinceLeader < electionTicks;
+    return this.leaderId !== undefined && this.electionElapsed < this.options.electionTicks;
   }
 
   send(to: ReplicaId, message: WithoutEnvelope<Message>): void {

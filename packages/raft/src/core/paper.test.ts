@@ -545,24 +545,6 @@ describe('dissertation 4.2.2, removing the current leader', () => {
   });
 });
 
-describe('dissertation 6.4.1, reads by lease', () => {
-  it('the lease is shorter than an election time-out, and renewed by answers to heartbeats', () => {
-    const scene = new Scene('3 drift 2').lead();
-    scene.do('tick 1', 'settle', 'tick 1 5', 'read 1 1 lease');
-    expect(scene.do('ready 1')).toContain('read   1 at 1');
-    scene.do('tick 1', 'read 1 2 lease');
-    expect(scene.do('ready 1')).not.toContain('read');
-    scene.do('settle', 'tick 1', 'settle', 'read 1 3 lease');
-    expect(scene.do('ready 1')).toContain('read   3 at 1');
-  });
-
-  it('a transfer of the lead ends it', () => {
-    const scene = new Scene('3 drift 2').lead();
-    scene.do('tick 1', 'settle', 'transfer 1 2', 'read 1 1 lease');
-    expect(scene.do('ready 1')).not.toContain('read');
-  });
-});
-
 describe('dissertation 9.6, pre-vote', () => {
   it('a server that was cut off comes back without raising any term', () => {
     const scene = new Scene('3').lead();

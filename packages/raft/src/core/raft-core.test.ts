@@ -17,7 +17,6 @@ function makeCore(overrides: Partial<CoreOptions> = {}, recovered: Partial<Recov
     maxInflightAppends: 4,
     maxInflightBytes: 4000,
     keepBehindSnapshotBytes: 0,
-    leaseDriftTicks: undefined,
     random: shortest,
     ...overrides,
   };

@@ -71,13 +71,6 @@ export interface CoreStatus {
   readonly transferringTo: NodeId | undefined;
 }
 
-/** Reads by lease are measured on a clock; without one, in ticks of the core. */
-export interface ReadOptions {
-  readonly lease?: boolean;
-  /** In ticks, on the same clock as ready's. */
-  readonly now?: number;
-}
-
 export class RaftCore {
   readonly #node: NodeState;
   #role: AnyRole;
@@ -85,7 +78,6 @@ export class RaftCore {
   #readsLost: number[] = [];
   #checkedTerm = 0;
   #checkedCommit = 0;
-  #ticks = 0;
 
   constructor(options: CoreOptions, recovered: RecoveredState, rules = new Rules()) {
     const node = new NodeState(options, recovered, rules);
@@ -99,8 +91,6 @@ export class RaftCore {
 
   /** Time has passed: one tick, whatever that is. */
   tick(): void {
-    this.#ticks++;
-    this.#node.ticksSinceLeader++;
     this.#follow(this.#role.tick());
     this.#check();
   }
@@ -144,20 +134,16 @@ export class RaftCore {
   }
 
   /** Asks for a read barrier, answered in Ready by its id. False if this node does not lead. */
-  read(id: number, { lease = false, now = this.#ticks }: ReadOptions = {}): boolean {
+  read(id: number): boolean {
     if (!(this.#role instanceof Leader)) return false;
-    if (lease) this.#role.addLeaseRead(id, now);
-    else this.#role.addBarrier(id);
+    this.#role.addBarrier(id);
     return true;
   }
 
-  /**
-   * What is to be done now. The caller carries all of it out; it is not given twice. `now` is the time
-   * in ticks on a clock that never stands still, for leases; without it, ticks are counted.
-   */
-  ready(now = this.#ticks): Ready {
+  /** What is to be done now. The caller carries all of it out; it is not given twice. */
+  ready(): Ready {
     const { persistence, log } = this.#node;
-    if (this.#role instanceof Leader) this.#role.flush(now);
+    if (this.#role instanceof Leader) this.#role.flush();
     const restore = this.#restore;
     this.#restore = undefined;
     const readsLost = this.#readsLost;
@@ -255,8 +241,7 @@ export class RaftCore {
     }
     if (message.term > node.term && !this.#admitLaterTerm(message)) return;
     if (message.type === 'vote') {
-      // Another node's message may have brought this node to the later term; its promise to the old leader holds still.
-      if (message.force || !node.promisesLease) answerVote(node, message);
+      answerVote(node, message);
     } else if (message.type === 'preVote') {
       answerPreVote(node, message);
     } else {

@@ -12,7 +12,6 @@ describe('quorums under random faults', () => {
         elections: 0,
         restores: 0,
         reads: 0,
-        leaseReads: 0,
         changes: 0,
         transfers: 0,
         lostDisks: 0,
@@ -25,7 +24,7 @@ describe('quorums under random faults', () => {
       // The runs would prove nothing if nothing happened in them.
       expect(sum.committed).toBeGreaterThan(SEEDS);
       expect(sum.elections).toBeGreaterThan(SEEDS / 10);
-      for (const kind of ['restores', 'reads', 'leaseReads', 'changes', 'transfers', 'lostDisks'] as const) {
+      for (const kind of ['restores', 'reads', 'changes', 'transfers', 'lostDisks'] as const) {
         expect([kind, sum[kind] > SEEDS / 10]).toEqual([kind, true]);
       }
     }, 600_000);

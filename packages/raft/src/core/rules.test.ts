@@ -57,8 +57,8 @@ class ChangesAtAnyTime extends Rules {
   }
 }
 
-class ReadsByAnOldLease extends Rules {
-  override holdsLease(): boolean {
+class ReadsWithoutProof extends Rules {
+  override provesRead(): boolean {
     return true;
   }
 }
@@ -82,10 +82,10 @@ function found(rules: Rules, likelySeed: number): { readonly seed: number; reado
 describe('a broken rule is found', () => {
   it.each([
     ['a minority decides', 1, new CountsAMinority(), 'majority|one leader|committed|same|own term'],
-    ['an entry of an earlier term commits', 1, new CommitsByAnOldTerm(), 'own term'],
-    ['a vote is given however little the candidate holds', 1, new VotesForAnybody(), 'committed|replaced|same|lost'],
-    ['a node votes twice in a term', 1, new VotesTwice(), 'votes once'],
-    ['a snapshot takes a log back', 14, new AppliesSnapshotsBackwards(), 'never takes a log back'],
+    ['an entry of an earlier term commits', 4, new CommitsByAnOldTerm(), 'own term'],
+    ['a vote is given however little the candidate holds', 3, new VotesForAnybody(), 'committed|replaced|same|lost'],
+    ['a node votes twice in a term', 17, new VotesTwice(), 'votes once'],
+    ['a snapshot takes a log back', 16, new AppliesSnapshotsBackwards(), 'never takes a log back'],
     [
       'a change of the membership is committed by its leader alone',
       1,
@@ -94,11 +94,11 @@ describe('a broken rule is found', () => {
     ],
     [
       'changes of the membership overlap',
-      162,
+      30,
       new ChangesAtAnyTime(),
       'majority|committed|replaced|one leader|lost|same|progress',
     ],
-    ['a lease never ends', 74, new ReadsByAnOldLease(), 'linearizable'],
+    ['a read needs no majority', 13, new ReadsWithoutProof(), 'linearizable'],
   ])(
     '%s',
     (_, seed, rules, says) => {

@@ -67,11 +67,8 @@ export class Rules {
     return log.commitIndex >= termStartIndex && log.commitIndex >= log.configurationIndex;
   }
 
-  /**
-   * Whether no other node can have been elected by now: a majority heard this leader at `heardAt` or later, and votes
-   * for no other candidate for an election time-out from then on.
-   */
-  holdsLease(now: number, heardAt: number, leaseTicks: number): boolean {
-    return now - heardAt < leaseTicks;
+  /** Whether a majority has answered the heartbeats of `round`, and so followed this leader after they were sent. */
+  provesRead(round: number, confirmedRound: number): boolean {
+    return round <= confirmedRound;
   }
 }

@@ -1,4 +1,4 @@
-/** Whole nodes: members come and go, the lead is handed over, reads by lease. */
+/** Whole nodes: members come and go, the lead is handed over, reads. */
 import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 import type { QuorumNode } from '../test-kit/test-quorum.js';
 
@@ -266,28 +266,9 @@ describe('handing over the lead', () => {
   });
 });
 
-describe('reads by lease', () => {
-  const leases = { leaseClockDriftMs: 100 };
-  const heartbeats = (): number => quorum.network.delivered.get('heartbeat') ?? 0;
-
-  it('send no heartbeat while the lease lasts, and fail on a leader that is cut off once it has ended', async () => {
-    quorum = await TestQuorum.started(3, leases);
-    const leader = await quorum.untilLeader();
-    await propose('a');
-    await quorum.run(500);
-    const before = heartbeats();
-    expect(await leader.node.readBarrier({ lease: true })).toBe(leader.node.status.commitIndex);
-    await turn();
-    expect(heartbeats()).toBe(before);
-    // No follower hears the leader any more: its lease ends by itself, before another node can be elected.
-    quorum.network.cut(leader.id);
-    await quorum.run(1_000);
-    const late = leader.node.readBarrier({ lease: true }).catch((error: unknown) => error);
-    expect(await quorum.settled(late)).toMatchObject({ errorName: 'NOT_CONTROLLER' });
-  });
-
-  it('are measured on a clock that goes on while the process stands still', async () => {
-    quorum = await TestQuorum.started(3, leases);
+describe('reads', () => {
+  it('are not answered by a leader whose process stood still while another was elected', async () => {
+    quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await propose('a');
     await quorum.run(500);
@@ -301,7 +282,7 @@ describe('reads by lease', () => {
     await quorum.settled(next.node.propose(bytes('b')));
     expect(leader.node.status.role).toBe('leader');
     let answered = false;
-    const read = leader.node.readBarrier({ lease: true }).then(
+    const read = leader.node.readBarrier().then(
       () => {
         answered = true;
       },
@@ -312,35 +293,5 @@ describe('reads by lease', () => {
     frozen();
     await quorum.settled(read);
     expect(answered).toBe(false);
-  });
-
-  it('do not survive a handing over of the lead, even one that was given up', async () => {
-    quorum = await TestQuorum.started(3, leases);
-    const leader = await quorum.untilLeader();
-    await propose('a');
-    await quorum.run(500);
-    const target = leader.id === 3 ? 2 : 3;
-    const transferring = leader.node.transferLeadership(target, PATIENCE).catch(() => undefined);
-    await turn();
-    const before = heartbeats();
-    const read = leader.node.readBarrier({ lease: true }).catch((error: unknown) => error);
-    await quorum.settled(Promise.all([transferring, read]));
-    expect(heartbeats()).toBeGreaterThan(before);
-  });
-
-  it('need to be switched on', async () => {
-    quorum = await TestQuorum.started(3);
-    const leader = await quorum.untilLeader();
-    await quorum.run(500);
-    let answered = false;
-    const read = leader.node.readBarrier({ lease: true }).then(() => {
-      answered = true;
-    });
-    await turn();
-    expect(answered).toBe(false);
-    await quorum.settled(read);
-    await quorum.stop();
-    const config = { leaseClockDriftMs: 600 };
-    await expect(TestQuorum.started(1, config)).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
   });
 });

@@ -8,7 +8,7 @@
  * Invariants:
  *   RD1  one group is on its way to the disk at a time; its messages leave when it is there
  *   RD2  after a fault nothing is written, sent, applied or answered with success
- * Protocol: docs/protocols/raft.md, section 9.
+ * Protocol: docs/protocols/raft.md, section 8.
  */
 import { deferred, EventQueue } from '@barnabas/common';
 import type { Clock, Deferred, Logger, Timer, Timers } from '@barnabas/common';
@@ -25,7 +25,6 @@ import type {
   RaftConfig,
   RaftNode,
   RaftStatus,
-  ReadBarrierOptions,
   ReplicaKey,
   ReplicaStatus,
   StateMachine,
@@ -168,10 +167,10 @@ export class RaftDriver implements RaftNode {
     return this.#append(commands, bytes);
   }
 
-  readBarrier({ lease = false }: ReadBarrierOptions = {}): Promise<number> {
+  readBarrier(): Promise<number> {
     if (this.#state !== 'running') return Promise.reject(this.#notController());
     const { id, answer } = this.#barriers.add();
-    const asked = this.parts.core.read(id, { lease, now: this.#now });
+    const asked = this.parts.core.read(id);
     if (!asked) this.#barriers.lost(id, this.#notController());
     this.#wake();
     return answer;
@@ -240,11 +239,6 @@ export class RaftDriver implements RaftNode {
       this.#fail(error);
       return this.failed;
     }
-  }
-
-  /** On the clock of leases: in ticks, but of a clock that goes on while this process stands still. */
-  get #now(): number {
-    return this.parts.clock.monotonic() / this.parts.tickMs;
   }
 
   #statusOf({ id, directoryId, endpoint }: Member): ReplicaStatus {
@@ -361,7 +355,7 @@ export class RaftDriver implements RaftNode {
   #pass(): void {
     const { core } = this.parts;
     for (let more = true; more; ) {
-      const ready = core.ready(this.#now);
+      const ready = core.ready();
       for (const message of ready.messages) this.#send(message);
       this.#settle(ready);
       more = false;

@@ -64,7 +64,6 @@ export function planQuorum(dice: Dice, needs: readonly Fault[]): QuorumPlan {
     config: {
       heartbeatIntervalMs,
       electionTimeoutMs,
-      leaseClockDriftMs: dice.chance(0.5) ? driftMs(electionTimeoutMs, skew) : 0,
       snapshotWindowChunks: dice.between(1, 3),
       maxCommandBytes: 100,
       maxAppendBytes: dice.pick([50, 500]),
@@ -75,12 +74,4 @@ export function planQuorum(dice: Dice, needs: readonly Fault[]): QuorumPlan {
       snapshotChunkBytes: dice.pick([50, 1000]),
     },
   };
-}
-
-/**
- * By how much a leader must shorten its lease: what a slow clock takes for an election time-out is longer
- * than what a fast one does.
- */
-export function driftMs(electionTimeoutMs: number, skew: number): number {
-  return Math.ceil(electionTimeoutMs * (1 - (1 - skew) / (1 + skew))) + 1;
 }

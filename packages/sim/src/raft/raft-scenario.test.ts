@@ -6,14 +6,15 @@ jest.setTimeout(300_000);
 
 testScenario(raftScenario, {
   caughtAt: {
+    'acknowledge-before-fsync': 37,
+    'lose-a-group': 2,
     'vote-twice': 2,
-    'ignore-pre-vote-term': 6,
+    'ignore-pre-vote-term': 2,
     'count-refused-votes': 2,
-    'elect-the-ignorant': 5,
-    'count-a-minority': 11,
-    'commit-by-an-old-term': 85,
-    'send-something-else': 2,
-    'store-something-else': 3,
-    'stale-lease-read': 12,
+    'elect-the-ignorant': 7,
+    'answer-in-the-past': 2,
+    'count-a-minority': 14,
+    'commit-by-an-old-term': 2,
+    'membership-change-without-quorum': 23,
   },
 });

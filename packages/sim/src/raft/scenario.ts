@@ -18,7 +18,6 @@ export const raftScenario: Scenario = {
   expects: {
     'commands acknowledged': 300,
     'reads answered': 30,
-    'reads by lease answered': 30,
     'operations judged': 300,
     'voters added': 3,
     'voters removed': 3,

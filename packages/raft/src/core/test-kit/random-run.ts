@@ -1,11 +1,11 @@
 /**
  * A quorum under random faults, drawn from one seed: messages lost, doubled, late and out of order,
  * nodes cut off, crashes that lose what was not stored, disks that are gone for good, snapshots, slow
- * disks; and meanwhile members come and go, the lead is handed over, and some read by lease. After
+ * disks; and meanwhile members come and go, the lead is handed over, and clients read. After
  * every event the checker looks at everything; at the end all is healed, and the quorum must commit
  * again in bounded time, and all its members catch up.
  *
- * Time: a node's tick takes a while, which differs from node to node by no more than leases allow for;
+ * Time: a node's tick takes a while, which differs from node to node by a fifth at most;
  * any node may stand still for as long as it likes. Disks are only taken from so many as leave a majority
  * of the voters of every configuration that a node may know of.
  */
@@ -31,7 +31,6 @@ export interface RandomRunResult {
   readonly elections: number;
   readonly restores: number;
   readonly reads: number;
-  readonly leaseReads: number;
   /** Changes of the membership that a leader has begun. */
   readonly changes: number;
   /** Leaders that were elected because another one asked for it. */
@@ -40,11 +39,10 @@ export interface RandomRunResult {
 }
 
 const ELECTION_TICKS = 8;
-const LEASE_DRIFT_TICKS = 2;
 /** Nodes that do not vote at the beginning. */
 const JOINERS = 2;
 /** The shortest that a tick may take, in time of which a tick should take 1. */
-const SHORTEST_TICK = (ELECTION_TICKS - LEASE_DRIFT_TICKS) / ELECTION_TICKS;
+const SHORTEST_TICK = 0.8;
 const HEALING_ROUNDS = 400;
 /** How much of a run's end a failure shows. */
 const TRACED_EVENTS = 60;
@@ -106,9 +104,6 @@ class RandomRun {
   #reads = 0;
   #restores = 0;
   #readsProven = 0;
-  /** Reads that were answered as soon as they were asked for. */
-  #leaseReads = 0;
-  readonly #byLease = new Set<number>();
   #changes = 0;
   #transfers = 0;
   #lostDisks = 0;
@@ -122,7 +117,6 @@ class RandomRun {
     this.#lossOneIn = 5 + this.#random.below(200);
     const ids = Array.from({ length: options.nodes + JOINERS }, (_, at) => at + 1);
     const first = votersNamed(...ids.slice(0, options.nodes));
-    const leaseDriftTicks = this.#random.below(2) === 0 ? LEASE_DRIFT_TICKS : undefined;
     const make = options.makeNode ?? ((...args) => new TestNode(...args));
     this.#nodes = ids.map((id) =>
       make(
@@ -133,7 +127,6 @@ class RandomRun {
           heartbeatTicks: 2,
           random: this.#random,
           maxInflightBytes: 500,
-          leaseDriftTicks,
           keepBehindSnapshotBytes: this.#random.below(2) * 300,
           maxAppendBytes: 200,
           maxInflightAppends: 3,
@@ -152,7 +145,6 @@ class RandomRun {
       elections: this.#terms.size,
       restores: this.#restores,
       reads: this.#readsProven,
-      leaseReads: this.#leaseReads,
       changes: this.#changes,
       transfers: this.#transfers,
       lostDisks: this.#lostDisks,
@@ -273,9 +265,7 @@ class RandomRun {
   #read(node: TestNode): void {
     const id = ++this.#reads;
     this.#checker.asked(id);
-    const lease = this.#random.below(2) === 0;
-    if (lease) this.#byLease.add(id);
-    if (node.core.read(id, { lease, now: this.#now })) this.#pass(node, id);
+    if (node.core.read(id)) this.#pass(node);
   }
 
   #crash(node: TestNode): void {
@@ -313,11 +303,8 @@ class RandomRun {
     this.#pass(node);
   }
 
-  #pass(node: TestNode, asked?: number): void {
-    const ready = node.ready(this.#now);
-    // A read index takes a round of messages where there are others.
-    const isOfMany = node.core.status.configuration.voters.length > 1;
-    if (isOfMany && ready.reads.some(({ id }) => id === asked && this.#byLease.has(id))) this.#leaseReads++;
+  #pass(node: TestNode): void {
+    const ready = node.ready();
     this.#note(() => describeReady(ready).map((line) => `${node.id} ${line}`));
     this.#checker.ready(node, ready);
     this.#checker.check(node);

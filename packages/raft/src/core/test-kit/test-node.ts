@@ -116,8 +116,8 @@ export class TestNode {
   }
 
   /** Takes a Ready and applies what is in it. The caller sends its messages and stores its group. */
-  ready(now?: number): Ready {
-    const ready = this.core.ready(now);
+  ready(): Ready {
+    const ready = this.core.ready();
     if (ready.persist !== undefined) this.group = ready.persist;
     if (ready.restore !== undefined) this.applied = [...this.disk.content];
     this.applied.push(...ready.committed);

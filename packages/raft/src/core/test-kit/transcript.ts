@@ -7,14 +7,14 @@
  *   output, up to an empty line
  *
  * Commands (N is a node, A->B the messages on their way from A to B):
- *   nodes COUNT [of VOTERS] [keep BYTES] [append BYTES] [window MESSAGES] [bytes BYTES] [drift TICKS]
+ *   nodes COUNT [of VOTERS] [keep BYTES] [append BYTES] [window MESSAGES] [bytes BYTES]
  *                        new nodes 1 to COUNT, of whom the first VOTERS vote (default all); log kept behind
  *                        a snapshot (default 0), bytes in one append, appends on their way unanswered, in
- *                        number and bytes; leases, with a bound for clock drift (default none)
+ *                        number and bytes
  *   tick N [TIMES]       time passes
  *   patience N           time passes until the node stands for election (10 ticks for node 1, 12 for node 2, ...)
  *   propose N TEXT...    one entry each
- *   read N ID [lease]    asks for a read barrier
+ *   read N ID            asks for a read barrier
  *   observe N M...       these have announced themselves to N
  *   add N M              N appends a change of the membership: M becomes a learner,
  *   promote N M          a voter,
@@ -118,7 +118,7 @@ export class TranscriptRun {
         return [placed === undefined ? 'refused' : `${placed.firstIndex} to ${placed.lastIndex}, term ${placed.term}`];
       }
       case 'read':
-        return node.core.read(Number(words[0]), { lease: words[1] === 'lease' }) ? [] : ['refused'];
+        return node.core.read(Number(words[0])) ? [] : ['refused'];
       case 'observe':
         return words.flatMap((id) => (node.core.observe(this.#node(Number(id)).member) ? [] : [`not ${id}`]));
       case 'add':
@@ -176,7 +176,6 @@ export class TranscriptRun {
     };
     const voting = setting('of', ids.length);
     const first = votersNamed(...ids.slice(0, voting));
-    const leaseDriftTicks = settings.includes('drift') ? setting('drift', 0) : undefined;
     for (const id of ids) {
       const options = {
         id,
@@ -185,7 +184,6 @@ export class TranscriptRun {
         heartbeatTicks: 1,
         random: patienceOf(id),
         maxInflightBytes: setting('bytes', 1e9),
-        leaseDriftTicks,
         keepBehindSnapshotBytes: setting('keep', 0),
         maxAppendBytes: setting('append', 1000),
         maxInflightAppends: setting('window', 4),
