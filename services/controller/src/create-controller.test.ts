@@ -151,7 +151,7 @@ test("another cluster's follower is refused", async () => {
 
 test('the quorum can be described, and stopping refuses what waits', async () => {
   controller = await startController();
-  expect(await controller.client.describeQuorum()).toMatchObject({
+  expect(await controller.client.describeQuorum({})).toMatchObject({
     leaderId: 1,
     voters: [{ id: 1, host: '127.0.0.1', port: 7800 }],
   });

@@ -51,7 +51,7 @@ const JOINING = { 'controller.quorum.bootstrap.servers': `${HOST}:1` };
 /** Asks the quorum for what it is, until it is so. */
 async function until(client: ControllerClient, holds: (quorum: v1.DescribeQuorumResponse) => boolean) {
   for (;;) {
-    const quorum = await client.describeQuorumMembers({});
+    const quorum = await client.describeQuorum({});
     if (holds(quorum)) return quorum;
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -98,7 +98,7 @@ test('grows from one to three, and clients that knew only the first go on withou
   await follower.ready;
 
   await grow(client);
-  const three = await client.describeQuorumMembers({});
+  const three = await client.describeQuorum({});
   expect([three.clusterId, three.leaderId, idsOf(three.voters), three.observers]).toEqual([
     CLUSTER_ID,
     1,
@@ -127,7 +127,7 @@ test('grows from one to three, and clients that knew only the first go on withou
 test('a controller whose disk is lost comes back as another voter, once its old self is removed', async () => {
   const client = clientOf();
   await grow(client);
-  const before = await client.describeQuorumMembers({});
+  const before = await client.describeQuorum({});
   const lost = before.voters.find(({ id }) => id === 3)?.directoryId ?? '';
   await stop(3);
   // It is followed once its old self is gone.
@@ -139,7 +139,7 @@ test('a controller whose disk is lost comes back as another voter, once its old 
   await remove(client, 3, lost);
   await joined;
   await add(client, 3, { directoryId: fresh });
-  const { voters } = await client.describeQuorumMembers({});
+  const { voters } = await client.describeQuorum({});
   expect(voters.map(({ directoryId }) => directoryId)).toContain(fresh);
   expect(voters.map(({ directoryId }) => directoryId)).not.toContain(lost);
 });
@@ -173,7 +173,7 @@ test('a controller that has moved says where it is', async () => {
   const moved = clientOf(new ControllerDirectory([{ ...FIRST, port: 4711 }]));
   const { voters } = await until(moved, (quorum) => quorum.voters[0]?.port === 4711);
   expect(voters).toHaveLength(1);
-  await expect(client.describeQuorum({ timeoutMs: 1 })).rejects.toThrow();
+  await expect(client.describeQuorum({}, { timeoutMs: 1 })).rejects.toThrow();
 });
 
 test('a controller of another cluster is not let in', async () => {

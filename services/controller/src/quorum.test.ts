@@ -94,13 +94,13 @@ test('a change made before the leader goes is there after it, on every controlle
   expect((await create(client, 'before')).results[0]?.error).toBeUndefined();
 
   const follower = await follow();
-  const { leaderId } = await client.describeQuorum();
+  const { leaderId } = await client.describeQuorum({});
   await stop(leaderId);
   // The broker goes on with the new leader, under the same registration.
   expect(await client.brokerHeartbeat(heartbeat)).toMatchObject({ fenced: false });
   const { metadataOffset, results } = await create(client, 'after');
   expect(results[0]?.error).toBeUndefined();
-  expect((await client.describeQuorum()).leaderId).not.toBe(leaderId);
+  expect((await client.describeQuorum({})).leaderId).not.toBe(leaderId);
   expect(await follower.waitFor((image) => image.offset >= metadataOffset, 10_000)).toBe(true);
   expect([...follower.image.topics.idsByName.keys()].sort()).toEqual(['after', 'before']);
 
@@ -123,7 +123,7 @@ test('a controller that does not lead says who does', async () => {
     connector,
     controllers: new ControllerDirectory(voters),
     ...environment,
-  }).describeQuorum();
+  }).describeQuorum({});
   const leader = await follow().then(async (follower) => {
     await follower.waitFor(() => follower.controllerId !== -1, 10_000);
     return follower.controllerId;

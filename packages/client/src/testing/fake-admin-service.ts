@@ -26,6 +26,7 @@ export interface FakeAdminPorts {
 
 export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): ServiceRegistration {
   return service(v1.AdminServiceDefinition, {
+    ...refuseAll(v1.AdminServiceDefinition),
     createTopics: (request) => node.unary('CreateTopics', request, () => createTopics(ports, request)),
     deleteTopics: (request) =>
       node.unary('DeleteTopics', request, () => ({
@@ -43,8 +44,6 @@ export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): Service
         }),
         metadataOffset: ports.metadataOffset(),
       })),
-    describeClientQuotas: refuseAll(v1.AdminServiceDefinition).describeClientQuotas,
-    describeTenants: refuseAll(v1.AdminServiceDefinition).describeTenants,
     describeConfigs: (request) => node.unary('DescribeConfigs', request, () => describeConfigs(ports, request)),
     incrementalAlterConfigs: (request) =>
       node.unary('IncrementalAlterConfigs', request, () => ({
@@ -58,7 +57,6 @@ export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): Service
     alterMirrors: () => Promise.reject(new BarnabasError('UNSUPPORTED_VERSION', 'the fake cluster has no mirrors')),
     describeMirrors: async () => ({ links: [], topics: [] }),
     describeLogDirs: (request) => node.unary('DescribeLogDirs', request, () => ({ brokers: ports.replicas.logDirs() })),
-    alterReplicaLogDirs: refuseAll(v1.AdminServiceDefinition).alterReplicaLogDirs,
     ...quorumHandlers(node, ports),
   });
 }

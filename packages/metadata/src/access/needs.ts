@@ -3,32 +3,12 @@
  * everybody but super users; a test sees that every method has one.
  */
 import { keda, otlp, v1 } from '@barnabas/protocol';
+import { ADMIN_CALLS } from '../admin-calls.js';
 import type { TopicsImage } from '../image.js';
 import { topicOfSubject } from '../topic-name.js';
-import { CLUSTER_NAME } from './authorizer.js';
-import type { Access, ResourceType } from './authorizer.js';
-
-type Operation = Access['operation'];
-/** Of a message: all that must be allowed. `topics` are those of the cluster, for messages that name them by id. */
-export type Needs = (message: never, topics: TopicsImage) => readonly Access[];
-
-const cluster = (operation: Operation): Access[] => [
-  { operation, resourceType: 'CLUSTER', resourceName: CLUSTER_NAME },
-];
-const each = (operation: Operation, resourceType: ResourceType, names: Iterable<string>): Access[] =>
-  [...new Set(names)].map((resourceName) => ({ operation, resourceType, resourceName }));
-const topics = (operation: Operation, of: Iterable<{ readonly topic: string }>): Access[] =>
-  each(
-    operation,
-    'TOPIC',
-    Array.from(of, ({ topic }) => topic),
-  );
-const group = (operation: Operation, id: string): Access[] => each(operation, 'GROUP', [id]);
-const nothing: Needs = () => [];
-const on =
-  (operation: Operation): Needs =>
-  () =>
-    cluster(operation);
+import type { Access } from './authorizer.js';
+import { cluster, each, group, nothing, on, topics } from './operations.js';
+import type { Needs, Operation } from './operations.js';
 
 /** Which topics a pattern matches shows only later, so that its reader must be allowed to read all. */
 const subscription = ({ topics: names, pattern }: v1.GroupSubscription): Access[] =>
@@ -58,22 +38,6 @@ const deadLetters = (settings: v1.ShareGroupSettings | undefined): Access[] =>
 function produce({ entries, transactionalId }: v1.ProduceRequest): Access[] {
   const id = transactionalId ?? '';
   return [...topics('WRITE', entries), ...(id === '' ? [] : each('WRITE', 'TRANSACTIONAL_ID', [id]))];
-}
-
-function configs(operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', resource: v1.ConfigResource | undefined): Access[] {
-  switch (resource?.type) {
-    case v1.ConfigResourceType.TOPIC:
-      return each(operation, 'TOPIC', [resource.name]);
-    case v1.ConfigResourceType.GROUP:
-      return each(operation, 'GROUP', [resource.name]);
-    case v1.ConfigResourceType.USER:
-    case v1.ConfigResourceType.ACL:
-    case v1.ConfigResourceType.MIRROR:
-    case v1.ConfigResourceType.TENANT:
-      return cluster('ALTER');
-    default:
-      return cluster(operation);
-  }
 }
 
 const LOG: Record<keyof typeof v1.LogServiceDefinition.methods, Needs> = {
@@ -144,47 +108,7 @@ const METADATA: Record<keyof typeof v1.MetadataServiceDefinition.methods, Needs>
   describeCluster: nothing,
 };
 
-const ADMIN: Record<keyof typeof v1.AdminServiceDefinition.methods, Needs> = {
-  createTopics: ({ topics: made }: v1.CreateTopicsRequest) => [
-    ...each(
-      'CREATE',
-      'TOPIC',
-      made.map(({ name }) => name),
-    ),
-    // A mirror reads the other cluster as the link, which may see more there than the caller.
-    ...(made.some(({ mirror }) => mirror !== undefined) ? cluster('ALTER') : []),
-  ],
-  deleteTopics: ({ names }: v1.DeleteTopicsRequest) => each('DELETE', 'TOPIC', names),
-  createPartitions: ({ topics: grown }: v1.CreatePartitionsRequest) =>
-    each(
-      'ALTER',
-      'TOPIC',
-      grown.map(({ name }) => name),
-    ),
-  describeConfigs: ({ resources }: v1.DescribeConfigsRequest) =>
-    resources.flatMap((resource) => configs('DESCRIBE_CONFIGS', resource)),
-  describeClientQuotas: on('DESCRIBE_CONFIGS'),
-  // The answer leaves out those that the caller has no part in (answers.ts).
-  describeTenants: nothing,
-  incrementalAlterConfigs: ({ resources }: v1.IncrementalAlterConfigsRequest) =>
-    resources.flatMap(({ resource }) => configs('ALTER_CONFIGS', resource)),
-  alterPartitionReassignments: on('ALTER'),
-  listPartitionReassignments: on('DESCRIBE'),
-  electLeaders: on('ALTER'),
-  describeReplicas: on('DESCRIBE'),
-  decommissionBroker: on('ALTER'),
-  unregisterBroker: on('ALTER'),
-  describeQuorum: on('DESCRIBE'),
-  addVoter: on('ALTER'),
-  removeVoter: on('ALTER'),
-  transferQuorumLeadership: on('ALTER'),
-  describeFeatures: nothing,
-  updateFeatures: on('ALTER'),
-  alterMirrors: on('ALTER'),
-  describeMirrors: on('DESCRIBE'),
-  describeLogDirs: on('DESCRIBE'),
-  alterReplicaLogDirs: on('ALTER'),
-};
+const ADMIN = Object.fromEntries(Object.entries(ADMIN_CALLS).map(([method, { needs }]) => [method, needs]));
 
 function transact({ transactionalId, records, offsets }: v1.TransactRequest, known: TopicsImage): Access[] {
   const id = transactionalId === '' ? [] : each('WRITE', 'TRANSACTIONAL_ID', [transactionalId]);

@@ -12,7 +12,9 @@ import type { Clock, Logger, Random, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { internal, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
-import type { CallOptions, Caller, Channel, Connector } from '@barnabas/rpc';
+import type { CallOptions, Caller, Channel, Connector, ServiceClient } from '@barnabas/rpc';
+import { ADMIN_CALLS, forControllerCalls } from '../admin-calls.js';
+import type { ControllerMethod } from '../admin-calls.js';
 import type { ControllerDirectory, ControllerPlace } from './controller-directory.js';
 import { delay } from './delay.js';
 
@@ -46,6 +48,19 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const DESCRIBE_QUORUM_TIMEOUT_MS = 2_000;
 const BACKOFF = { minMs: 20, maxMs: 1_000 };
 
+type AdminStub = ServiceClient<v1.AdminServiceDefinition>;
+
+/** The calls of AdminService that the controller answers (admin-calls.ts). */
+export type AdminController = {
+  readonly [M in ControllerMethod]: (
+    request: Parameters<AdminStub[M]>[0],
+    options?: ControllerCallOptions,
+  ) => ReturnType<AdminStub[M]>;
+};
+
+/** The constructor assigns these. */
+export interface ControllerClient extends AdminController {}
+
 export class ControllerClient {
   /** Where the active controller was last found. */
   #target: ControllerPlace | undefined;
@@ -53,6 +68,10 @@ export class ControllerClient {
 
   constructor(private readonly options: ControllerClientOptions) {
     this.#next = options.random.below(options.controllers.places.length);
+    const admin = forControllerCalls<AdminController>(
+      (method) => (request, given) => this.#admin(method, request, given),
+    );
+    Object.assign(this, admin);
   }
 
   registerBroker(request: internal.RegisterBrokerRequest, options?: ControllerCallOptions) {
@@ -96,83 +115,6 @@ export class ControllerClient {
     return this.#controller('AlterMirrorPartition', true, (c, o) => c.alterMirrorPartition(request, o), options);
   }
 
-  createTopics(request: v1.CreateTopicsRequest, options?: ControllerCallOptions) {
-    return this.#admin('CreateTopics', (c, o) => c.createTopics(request, o), options);
-  }
-
-  deleteTopics(request: v1.DeleteTopicsRequest, options?: ControllerCallOptions) {
-    return this.#admin('DeleteTopics', (c, o) => c.deleteTopics(request, o), options);
-  }
-
-  createPartitions(request: v1.CreatePartitionsRequest, options?: ControllerCallOptions) {
-    return this.#admin('CreatePartitions', (c, o) => c.createPartitions(request, o), options);
-  }
-
-  incrementalAlterConfigs(request: v1.IncrementalAlterConfigsRequest, options?: ControllerCallOptions) {
-    return this.#admin('IncrementalAlterConfigs', (c, o) => c.incrementalAlterConfigs(request, o), options);
-  }
-
-  alterPartitionReassignments(request: v1.AlterPartitionReassignmentsRequest, options?: ControllerCallOptions) {
-    return this.#admin('AlterPartitionReassignments', (c, o) => c.alterPartitionReassignments(request, o), options);
-  }
-
-  listPartitionReassignments(request: v1.ListPartitionReassignmentsRequest, options?: ControllerCallOptions) {
-    return this.#read('ListPartitionReassignments', (c, o) => c.listPartitionReassignments(request, o), options);
-  }
-
-  electLeaders(request: v1.ElectLeadersRequest, options?: ControllerCallOptions) {
-    return this.#admin('ElectLeaders', (c, o) => c.electLeaders(request, o), options);
-  }
-
-  /** Asking a broker that is being emptied to be emptied changes nothing, so this may be asked twice. */
-  decommissionBroker(request: v1.DecommissionBrokerRequest, options?: ControllerCallOptions) {
-    return this.#read('DecommissionBroker', (c, o) => c.decommissionBroker(request, o), options);
-  }
-
-  unregisterBroker(request: v1.UnregisterBrokerRequest, options?: ControllerCallOptions) {
-    return this.#admin('UnregisterBroker', (c, o) => c.unregisterBroker(request, o), options);
-  }
-
-  /** For administrators; who leads, for a node that looks for it: describeQuorum. */
-  describeQuorumMembers(request: v1.DescribeQuorumRequest, options?: ControllerCallOptions) {
-    return this.#read('DescribeQuorum', (c, o) => c.describeQuorum(request, o), options);
-  }
-
-  addVoter(request: v1.AddVoterRequest, options?: ControllerCallOptions) {
-    return this.#admin('AddVoter', (c, o) => c.addVoter(request, o), options);
-  }
-
-  removeVoter(request: v1.RemoveVoterRequest, options?: ControllerCallOptions) {
-    return this.#admin('RemoveVoter', (c, o) => c.removeVoter(request, o), options);
-  }
-
-  transferQuorumLeadership(request: v1.TransferQuorumLeadershipRequest, options?: ControllerCallOptions) {
-    return this.#admin('TransferQuorumLeadership', (c, o) => c.transferQuorumLeadership(request, o), options);
-  }
-
-  describeFeatures(request: v1.DescribeFeaturesRequest, options?: ControllerCallOptions) {
-    return this.#read('DescribeFeatures', (c, o) => c.describeFeatures(request, o), options);
-  }
-
-  describeTenants(request: v1.DescribeTenantsRequest, options?: ControllerCallOptions) {
-    return this.#read('DescribeTenants', (c, o) => c.describeTenants(request, o), options);
-  }
-
-  updateFeatures(request: v1.UpdateFeaturesRequest, options?: ControllerCallOptions) {
-    return this.#admin('UpdateFeatures', (c, o) => c.updateFeatures(request, o), options);
-  }
-
-  alterMirrors(request: v1.AlterMirrorsRequest, options?: ControllerCallOptions) {
-    return this.#admin('AlterMirrors', (c, o) => c.alterMirrors(request, o), options);
-  }
-
-  /** The quorum as its leader sees it; as any voter does, when no leader answers in time. */
-  async describeQuorum(options?: ControllerCallOptions): Promise<internal.DescribeQuorumResponse> {
-    const quorum = await this.#controller('DescribeQuorum', true, (c, o) => c.describeQuorum({}, o), options);
-    this.options.controllers.learn(quorum.voters);
-    return quorum;
-  }
-
   #controller<Res>(
     what: string,
     repeatable: boolean,
@@ -182,21 +124,10 @@ export class ControllerClient {
     return this.#call({ what, repeatable, send: (channel, o) => send(controllerOf(channel), o) }, options);
   }
 
-  #admin<Res>(
-    what: string,
-    send: (client: ReturnType<typeof adminOf>, options: CallOptions) => Promise<Res>,
-    options: ControllerCallOptions | undefined,
-  ): Promise<Res> {
-    return this.#call({ what, repeatable: false, send: (channel, o) => send(adminOf(channel), o) }, options);
-  }
-
-  /** What may be asked twice. */
-  #read<Res>(
-    what: string,
-    send: (client: ReturnType<typeof adminOf>, options: CallOptions) => Promise<Res>,
-    options: ControllerCallOptions | undefined,
-  ): Promise<Res> {
-    return this.#call({ what, repeatable: true, send: (channel, o) => send(adminOf(channel), o) }, options);
+  #admin(method: ControllerMethod, request: never, options: ControllerCallOptions | undefined): Promise<unknown> {
+    const { repeatable = false } = ADMIN_CALLS[method];
+    const send = (channel: Channel, o: CallOptions): Promise<unknown> => adminOf(channel)[method](request, o);
+    return this.#call({ what: v1.AdminServiceDefinition.methods[method].name, repeatable, send }, options);
   }
 
   async #call<Res>(call: Call<Res>, options: ControllerCallOptions = {}): Promise<Res> {

@@ -3,12 +3,15 @@
  * topic: those that come when the caller's account is overdrawn are refused with THROTTLING_QUOTA_EXCEEDED, the others
  * are done.
  */
-import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import type { MetadataImage } from '../image.js';
 
 type Run = (request: unknown) => Promise<unknown>;
 /** Takes so many partitions and returns 0, or takes none and returns how long to wait. */
 type Admit = (partitions: number) => number;
+
+export type Mutation = (request: never, image: MetadataImage, admit: Admit, run: Run) => Promise<unknown>;
 
 interface Change {
   readonly name: string;
@@ -45,45 +48,31 @@ function refusal(waitMs: number): BarnabasError {
   return new BarnabasError('THROTTLING_QUOTA_EXCEEDED', why, { throttleTimeMs: waitMs });
 }
 
-const { fullName, methods } = v1.AdminServiceDefinition;
+export const createTopics: Mutation = (request: v1.CreateTopicsRequest, _image, admit, run) => {
+  if (request.validateOnly) return run(request);
+  const changes = request.topics.map((topic) => ({
+    name: topic.name,
+    wanted: topic,
+    partitions: topic.assignments.length || Math.max(1, topic.partitions ?? 1),
+  }));
+  return change(changes, admit, (topics) => run({ ...request, topics }));
+};
 
-type Mutation = (request: never, image: MetadataImage, admit: Admit, run: Run) => Promise<unknown>;
+export const deleteTopics: Mutation = (request: v1.DeleteTopicsRequest, { topics }, admit, run) => {
+  const changes = request.names.map((name) => ({
+    name,
+    wanted: name,
+    partitions: topics.named(name)?.partitions.length ?? 0,
+  }));
+  return change(changes, admit, (names) => run({ ...request, names }));
+};
 
-/** By the full name of the method. */
-export const MUTATIONS: ReadonlyMap<string, Mutation> = new Map<string, Mutation>([
-  [
-    `${fullName}/${methods.createTopics.name}`,
-    (request: v1.CreateTopicsRequest, _image: MetadataImage, admit: Admit, run: Run) => {
-      if (request.validateOnly) return run(request);
-      const changes = request.topics.map((topic) => ({
-        name: topic.name,
-        wanted: topic,
-        partitions: topic.assignments.length || Math.max(1, topic.partitions ?? 1),
-      }));
-      return change(changes, admit, (topics) => run({ ...request, topics }));
-    },
-  ],
-  [
-    `${fullName}/${methods.deleteTopics.name}`,
-    (request: v1.DeleteTopicsRequest, { topics }: MetadataImage, admit: Admit, run: Run) => {
-      const changes = request.names.map((name) => ({
-        name,
-        wanted: name,
-        partitions: topics.named(name)?.partitions.length ?? 0,
-      }));
-      return change(changes, admit, (names) => run({ ...request, names }));
-    },
-  ],
-  [
-    `${fullName}/${methods.createPartitions.name}`,
-    (request: v1.CreatePartitionsRequest, { topics }: MetadataImage, admit: Admit, run: Run) => {
-      if (request.validateOnly) return run(request);
-      const changes = request.topics.map((topic) => ({
-        name: topic.name,
-        wanted: topic,
-        partitions: Math.max(0, topic.totalCount - (topics.named(topic.name)?.partitions.length ?? topic.totalCount)),
-      }));
-      return change(changes, admit, (grown) => run({ ...request, topics: grown }));
-    },
-  ],
-]);
+export const createPartitions: Mutation = (request: v1.CreatePartitionsRequest, { topics }, admit, run) => {
+  if (request.validateOnly) return run(request);
+  const changes = request.topics.map((topic) => ({
+    name: topic.name,
+    wanted: topic,
+    partitions: Math.max(0, topic.totalCount - (topics.named(topic.name)?.partitions.length ?? topic.totalCount)),
+  }));
+  return change(changes, admit, (grown) => run({ ...request, topics: grown }));
+};

@@ -13,13 +13,19 @@ import type { Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { estimateBytes } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
+import { ADMIN_CALLS, ADMIN_METHODS } from '../admin-calls.js';
 import type { CallerQuotaKey } from './accounts.js';
 import { CallerQuotas } from './caller-quotas.js';
 import type { CallerQuotasOptions } from './caller-quotas.js';
-import { MUTATIONS } from './mutations.js';
 import { ThrottledStream } from './throttled-stream.js';
 import type { StreamMeter } from './throttled-stream.js';
 import { WaitingCalls } from './waiting-calls.js';
+
+const ADMIN = v1.AdminServiceDefinition;
+/** By the full name of the method. */
+const MUTATIONS = new Map(
+  ADMIN_METHODS.map((method) => [`${ADMIN.fullName}/${ADMIN.methods[method].name}`, ADMIN_CALLS[method].mutation]),
+);
 
 export interface QuotaControlOptions extends CallerQuotasOptions {
   readonly timers: Timers;

@@ -1,5 +1,5 @@
 /**
- * barnabas.v1.AdminService, the same on brokers and gateways: what concerns the cluster goes to the
+ * barnabas.v1.AdminService, the same on brokers and gateways: what admin-calls.ts says goes to the
  * active controller, and the answer to a change waits until this node's own image shows it, so that a
  * client that goes on at the same node finds what it has just made. The rest is told by who knows it:
  *   configurations   describe-configs.ts
@@ -11,8 +11,10 @@
 import { v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
+import { forControllerCalls } from '../admin-calls.js';
+import type { ControllerMethod } from '../admin-calls.js';
 import { describeClientQuotas } from '../quota/entity.js';
-import type { ControllerClient } from '../follower/controller-client.js';
+import type { AdminController } from '../follower/controller-client.js';
 import { alterMirrors } from './alter-mirrors.js';
 import { describeConfigs } from './describe-configs.js';
 import type { DescribeConfigsOptions } from './describe-configs.js';
@@ -20,32 +22,10 @@ import { describeMirrors } from './describe-mirrors.js';
 import type { DescribeMirrorsOptions } from './describe-mirrors.js';
 import { describeReplicas } from './describe-replicas.js';
 import type { DescribeReplicasOptions } from './describe-replicas.js';
-import { timed, untimed } from './forwarding.js';
+import { timed } from './forwarding.js';
 import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.js';
 import type { LogDirsOptions } from './log-dirs.js';
 import { assertLoaded } from './views.js';
-
-/** What the active controller does for a node. */
-export type AdminController = Pick<
-  ControllerClient,
-  | 'createTopics'
-  | 'deleteTopics'
-  | 'createPartitions'
-  | 'incrementalAlterConfigs'
-  | 'alterPartitionReassignments'
-  | 'listPartitionReassignments'
-  | 'electLeaders'
-  | 'decommissionBroker'
-  | 'unregisterBroker'
-  | 'describeQuorumMembers'
-  | 'addVoter'
-  | 'removeVoter'
-  | 'transferQuorumLeadership'
-  | 'describeFeatures'
-  | 'describeTenants'
-  | 'updateFeatures'
-  | 'alterMirrors'
->;
 
 export interface AdminForwarderOptions
   extends DescribeConfigsOptions,
@@ -55,35 +35,26 @@ export interface AdminForwarderOptions
   readonly controller: AdminController;
 }
 
+type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
+
 /** Until a change must have come down to this node; after that the answer is given all the same. */
 const APPEARANCE_TIMEOUT_MS = 5_000;
 
 export function adminForwarder(options: AdminForwarderOptions): ServiceRegistration {
   const { source, controller } = options;
-  const shown = async <R extends { metadataOffset: number }>(answer: Promise<R>): Promise<R> => {
+  const shown = async <R extends object>(answer: Promise<R>): Promise<R> => {
     const response = await answer;
-    await source.waitFor((image) => image.offset >= response.metadataOffset, APPEARANCE_TIMEOUT_MS);
+    const { metadataOffset }: { readonly metadataOffset?: number } = response;
+    if (metadataOffset !== undefined)
+      await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);
     return response;
   };
-  const handlers: Handlers<typeof v1.AdminServiceDefinition> = {
-    createTopics: (request, context) => shown(controller.createTopics(request, timed(request, context))),
-    deleteTopics: (request, context) => shown(controller.deleteTopics(request, timed(request, context))),
-    createPartitions: (request, context) => shown(controller.createPartitions(request, timed(request, context))),
-    incrementalAlterConfigs: (request, context) => shown(controller.incrementalAlterConfigs(request, untimed(context))),
-    alterPartitionReassignments: (request, context) =>
-      shown(controller.alterPartitionReassignments(request, timed(request, context))),
-    electLeaders: (request, context) => shown(controller.electLeaders(request, timed(request, context))),
-    decommissionBroker: (request, context) => shown(controller.decommissionBroker(request, timed(request, context))),
-    unregisterBroker: (request, context) => shown(controller.unregisterBroker(request, timed(request, context))),
-    updateFeatures: (request, context) => shown(controller.updateFeatures(request, timed(request, context))),
-    addVoter: (request, context) => controller.addVoter(request, timed(request, context)),
-    removeVoter: (request, context) => controller.removeVoter(request, timed(request, context)),
-    transferQuorumLeadership: (request, context) =>
-      controller.transferQuorumLeadership(request, timed(request, context)),
-    listPartitionReassignments: (request, context) => controller.listPartitionReassignments(request, untimed(context)),
-    describeQuorum: (request, context) => controller.describeQuorumMembers(request, untimed(context)),
-    describeFeatures: (request, context) => controller.describeFeatures(request, untimed(context)),
-    describeTenants: (request, context) => controller.describeTenants(request, untimed(context)),
+  const forwarded = forControllerCalls<Pick<AdminHandlers, ControllerMethod>>((method) => (request, context) => {
+    const { timeoutMs = 0 }: { readonly timeoutMs?: number } = request;
+    return shown<object>(controller[method](request, timed({ timeoutMs }, context)));
+  });
+  const handlers: AdminHandlers = {
+    ...forwarded,
     describeClientQuotas: async (request) => {
       assertLoaded(source.image);
       return describeClientQuotas(source.image, request);

@@ -4,7 +4,7 @@ import type { internal } from '@barnabas/protocol';
 import { TestNetwork } from '../test-kit/node.js';
 import { ScriptedSource, broker, topic } from '../test-kit/scripted-source.js';
 import { adminForwarder } from './admin-forwarder.js';
-import type { AdminController } from './admin-forwarder.js';
+import type { AdminController } from '../follower/controller-client.js';
 import type { LocalReplicas } from './describe-replicas.js';
 
 const { ErrorCode } = v1;

@@ -3,7 +3,7 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import { TestNetwork } from '../test-kit/node.js';
 import { ScriptedSource, broker, topic } from '../test-kit/scripted-source.js';
 import { adminForwarder } from './admin-forwarder.js';
-import type { AdminController } from './admin-forwarder.js';
+import type { AdminController } from '../follower/controller-client.js';
 
 let network: TestNetwork;
 let source: ScriptedSource;

@@ -1,35 +1,19 @@
 /** MetadataService and AdminService as a broker and a gateway serve them, over a network in the process. */
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
+import { forControllerCalls } from '../admin-calls.js';
 import { configuredBroker } from '../effective-config.js';
+import type { AdminController } from '../follower/controller-client.js';
 import { TestNetwork } from '../test-kit/node.js';
 import { ScriptedSource, broker, smallCluster, topic } from '../test-kit/scripted-source.js';
 import { dynamicBrokerConfig } from '../topic-config.js';
 import { adminForwarder } from './admin-forwarder.js';
-import type { AdminController, AdminForwarderOptions } from './admin-forwarder.js';
+import type { AdminForwarderOptions } from './admin-forwarder.js';
 import { createMetadataService } from './metadata-service.js';
 
 const { ErrorCode, ConfigResourceType, ConfigSource } = v1;
 const unused = () => Promise.reject(new BarnabasError('UNSUPPORTED_VERSION', 'not in this test'));
-const noController: AdminController = {
-  createTopics: unused,
-  deleteTopics: unused,
-  createPartitions: unused,
-  incrementalAlterConfigs: unused,
-  alterPartitionReassignments: unused,
-  listPartitionReassignments: unused,
-  electLeaders: unused,
-  decommissionBroker: unused,
-  unregisterBroker: unused,
-  describeQuorumMembers: unused,
-  addVoter: unused,
-  removeVoter: unused,
-  transferQuorumLeadership: unused,
-  describeFeatures: unused,
-  describeTenants: unused,
-  alterMirrors: unused,
-  updateFeatures: unused,
-};
+const noController = forControllerCalls<AdminController>(() => unused);
 const voters = [{ id: 1, host: 'controller', port: 7800 }];
 
 let network: TestNetwork;
@@ -295,19 +279,19 @@ describe('what the controller answers is passed on', () => {
   });
 
   test.each([
-    ['addVoter', 'addVoter', { id: 1, directoryId: '', host: '', port: 0, ...request }, 70],
-    ['removeVoter', 'removeVoter', { id: 1, directoryId: '', ...request }, 70],
-    ['transferQuorumLeadership', 'transferQuorumLeadership', { to: 2, ...request }, 70],
-    ['listPartitionReassignments', 'listPartitionReassignments', { topics: [] }, 30_000],
-    ['describeQuorum', 'describeQuorumMembers', {}, 30_000],
-    ['describeFeatures', 'describeFeatures', {}, 30_000],
-  ] as const)('%s, at once', async (method, port, message, limitMs) => {
+    ['addVoter', { id: 1, directoryId: '', host: '', port: 0, ...request }, 70],
+    ['removeVoter', { id: 1, directoryId: '', ...request }, 70],
+    ['transferQuorumLeadership', { to: 2, ...request }, 70],
+    ['listPartitionReassignments', { topics: [] }, 30_000],
+    ['describeQuorum', {}, 30_000],
+    ['describeFeatures', {}, 30_000],
+  ] as const)('%s, at once', async (method, message, limitMs) => {
     const asked: unknown[] = [];
     const answer = async (given: unknown, options?: { timeoutMs?: number }) => {
       asked.push(given, options?.timeoutMs);
       return {};
     };
-    const client = admin('node:1', { controller: { ...noController, [port]: answer } });
+    const client = admin('node:1', { controller: { ...noController, [method]: answer } });
     await (client[method] as (given: unknown) => Promise<unknown>)(message);
     expect(asked).toEqual([message, limitMs]);
   });

@@ -3,7 +3,7 @@
  * the active controller in the message, when this one is not active; other errors: core/topic-control.ts,
  * core/config-control.ts, core/reassignment-control.ts, core/election-control.ts,
  * core/decommission-control.ts, core/feature-control.ts and quorum-service.ts; UNSUPPORTED_VERSION for
- * DescribeReplicas, which leaders answer. A controller tells configurations as far as the metadata log knows them,
+ * what only brokers know. A controller tells configurations as far as the metadata log knows them,
  * and what it tells is linearizable: behind a read barrier of Raft (docs/protocols/metadata.md, section 4).
  */
 import {
@@ -14,6 +14,8 @@ import {
   distantBroker,
 } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
+import { ADMIN_METHODS } from '@barnabas/metadata/follower';
+import type { ControllerMethod } from '@barnabas/metadata/follower';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Connector, Handlers, ServiceRegistration } from '@barnabas/rpc';
@@ -36,6 +38,8 @@ import { featuresOfQuorum } from '../runtime/quorum-features.js';
 import { timeoutOf } from './deadline.js';
 import { quorumHandlers } from './quorum-service.js';
 
+type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
+
 /** `connector`: to ask the other controllers what they support. */
 export function adminService(runtime: ControllerRuntime, connector: Connector): ServiceRegistration {
   const { defaults } = runtime.settings;
@@ -44,7 +48,7 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     const results = await runtime.submit(decide, timeoutMs);
     return { results, ...offset() };
   };
-  const handlers: Handlers<typeof v1.AdminServiceDefinition> = {
+  const handlers: Pick<AdminHandlers, ControllerMethod> & Partial<AdminHandlers> = {
     ...quorumHandlers(runtime),
     createTopics: (request, context) =>
       change((image) => runtime.topics.createTopics(image, request), timeoutOf(context, request.timeoutMs)),
@@ -94,24 +98,13 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     },
     alterMirrors: (request, context) =>
       change((image) => alterMirrors(image, request), timeoutOf(context, request.timeoutMs)),
-    describeMirrors: async () => {
-      throw new BarnabasError('UNSUPPORTED_VERSION', 'brokers look after mirrors: ask a broker or a gateway');
-    },
-    describeLogDirs: async () => {
-      throw noLogs();
-    },
-    alterReplicaLogDirs: async () => {
-      throw noLogs();
-    },
-    describeReplicas: async () => {
-      throw new BarnabasError('UNSUPPORTED_VERSION', 'leaders know how far replicas are: ask a broker or a gateway');
-    },
   };
-  return service(v1.AdminServiceDefinition, handlers);
+  const refusals = Object.fromEntries(ADMIN_METHODS.map((method) => [method, () => Promise.reject(notHere(method))]));
+  return service(v1.AdminServiceDefinition, { ...refusals, ...handlers } as AdminHandlers);
 }
 
-function noLogs(): BarnabasError {
-  return new BarnabasError('UNSUPPORTED_VERSION', 'brokers keep logs: ask a broker or a gateway');
+function notHere(method: string): BarnabasError {
+  return new BarnabasError('UNSUPPORTED_VERSION', `controllers do not answer ${method}: ask a broker or a gateway`);
 }
 
 function describeConfig(
