@@ -2,8 +2,8 @@
 /** What every edge may import: the way into a node, as its clients have it. */
 const edgeBase = ['packages/edge', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/client'];
 
-/** Edges: what hangs on a node and is no part of the log. Each with what it is about. Nothing but their list imports one. */
-const edges = {
+/** The edges that a node runs, each with what it is about. Nothing but their list imports one. */
+const nodeEdges = {
   'packages/edge-console': [...edgeBase, 'packages/metadata', 'packages/schemas'],
   'packages/edge-http': edgeBase,
   'packages/edge-otlp': [...edgeBase, 'packages/log-service'],
@@ -14,10 +14,10 @@ const edges = {
 const EDGE_LIST = '^packages\\/cli\\/src\\/node\\/edges\\.ts$';
 
 /**
- * Which rooms each room may import from. A name without a slash is a package or service by its folder name, and
+ * The core: what a log cannot do without, and what each part of it may import. A name without a slash is a package or service by its folder name, and
  * `src/core` stands for every pure core of a package: those of its features, `src/FEATURE/core`, too.
  */
-const table = {
+const core = {
   'packages/common': [],
   'packages/protocol': ['packages/common'],
   'packages/store': ['packages/common', 'packages/protocol'],
@@ -44,28 +44,7 @@ const table = {
     'packages/client',
     'packages/metadata',
   ],
-  'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
   'packages/schemas': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/client', 'packages/metadata'],
-  'packages/state/src/core': ['packages/common', 'packages/protocol', 'packages/metadata', 'packages/client'],
-  'packages/state': [
-    'packages/state/src/core',
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/client',
-    'packages/metadata',
-  ],
-  'packages/streams': ['packages/common', 'packages/protocol', 'packages/client', 'packages/store'],
-  'packages/sql': [
-    'packages/client',
-    'packages/common',
-    'packages/protocol',
-    'packages/rpc',
-    'packages/schemas',
-    'packages/streams',
-  ],
-  'packages/connect': ['packages/client', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/schemas'],
-  'packages/connectors': ['packages/connect', 'packages/protocol'],
   'services/controller/src/core': ['packages/common', 'packages/metadata', 'packages/protocol'],
   'services/broker/src/core': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/log'],
   'services/controller': [
@@ -92,7 +71,6 @@ const table = {
     'packages/store',
   ],
   'packages/edge': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/client', 'packages/metadata'],
-  ...edges,
   'services/gateway': [
     'packages/edge',
     'packages/log-service',
@@ -103,11 +81,46 @@ const table = {
     'packages/protocol',
     'packages/common',
   ],
+};
+
+/** Edges: what hangs on the log and reaches it as its clients do. Nothing of the core may import one. */
+const edges = {
+  ...nodeEdges,
+  'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
+  'packages/state/src/core': ['packages/common', 'packages/protocol', 'packages/metadata', 'packages/client'],
+  'packages/state': [
+    'packages/state/src/core',
+    'packages/common',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/client',
+    'packages/metadata',
+  ],
+  'packages/streams': ['packages/common', 'packages/protocol', 'packages/client', 'packages/store'],
+  'packages/sql': [
+    'packages/client',
+    'packages/common',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/schemas',
+    'packages/streams',
+  ],
+  'packages/connect': ['packages/client', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/schemas'],
+  'packages/connectors': ['packages/connect', 'packages/protocol'],
+  'packages/operator/src/core': ['packages/state/src/core'],
+  'packages/operator': ['packages/state', 'packages/common', 'packages/protocol', 'packages/rpc'],
+};
+
+const table = {
+  ...core,
+  ...edges,
+  // These two put the others together.
   'packages/cli': [
     'packages/edge',
-    ...Object.keys(edges),
+    ...Object.keys(nodeEdges),
     'packages/connect',
     'packages/state',
+    'packages/operator',
     'packages/schemas',
     'packages/client',
     'packages/protocol',
@@ -157,10 +170,17 @@ module.exports = {
   forbidden: [
     ...tableRules,
     {
+      name: 'the-core-imports-no-edge',
+      comment: 'holds whatever a row of the table allows',
+      severity: 'error',
+      from: { path: Object.keys(core).map(filesOf), pathNot: ['\\.test\\.ts$', '\\/dist\\/'] },
+      to: { path: Object.keys(edges).map(filesOf) },
+    },
+    {
       name: 'only-the-list-imports-edges',
       severity: 'error',
       from: { path: '^(packages|services)\\/([^/]+)\\/', pathNot: [EDGE_LIST, '\\.test\\.ts$', '\\/dist\\/'] },
-      to: { path: Object.keys(edges).map((edge) => `^${escape(edge)}\\/`), pathNot: '^$1\\/$2\\/' },
+      to: { path: Object.keys(nodeEdges).map((edge) => `^${escape(edge)}\\/`), pathNot: '^$1\\/$2\\/' },
     },
     {
       name: 'no-cycles',

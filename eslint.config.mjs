@@ -5,7 +5,7 @@ const pureCores = [
   'packages/raft/src/core/**',
   'packages/client/src/group/core/**',
   'packages/subscribe/src/core/**',
-  'packages/state/src/core/**',
+  'packages/{state,operator}/src/core/**',
   'services/*/src/{core,*/core}/**',
 ];
 

@@ -35,7 +35,7 @@ async function metricsOfNode() {
   new (load('packages/connect', 'metrics').ConnectMetrics)(metrics).sample({
     ...{ connectors: () => [], tasks: () => [], retrying: () => [] },
   });
-  load('packages/state', 'operator/metrics').sampleResources(metrics, () => []);
+  load('packages/operator', 'metrics').sampleResources(metrics, () => []);
   const node = await startNode({
     dataDir: path.join(dataDir, 'data'),
     logger: silentLogger,
@@ -96,7 +96,7 @@ function chartSchema() {
 function customResources() {
   const { stringify } = require('yaml');
   const about = '# Made by npm run gen from packages/state/src/core/kinds.ts.\n';
-  const definitions = load('packages/state').customResources();
+  const definitions = load('packages/operator').customResources();
   return (
     about +
     definitions.map((one) => `---\n${stringify(one, { lineWidth: 120, aliasDuplicateObjects: false })}`).join('')

@@ -1,10 +1,10 @@
-/** `barnabas operator`: runs the operator of @barnabas/state with a service account of Kubernetes. */
+/** `barnabas operator`: runs @barnabas/operator with a service account of Kubernetes. */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { PrometheusMetrics, createPinoLogger, systemClock } from '@barnabas/common/node';
 import { readTextFile } from '@barnabas/common/text';
-import { KubernetesApi, prepareAuthority, runOperator } from '@barnabas/state/operator';
-import type { ClientSettings } from '@barnabas/state/operator';
+import { KubernetesApi, prepareAuthority, runOperator } from '@barnabas/operator';
+import type { ClientSettings } from '@barnabas/operator';
 import type { Action, CommandContext } from '../command-context.js';
 import { connectorsAt } from '../declared/connectors.js';
 import { CliError, EXIT_OK, UsageError } from '../errors.js';

@@ -8,7 +8,6 @@ import { settings } from './fields.js';
 import { shareGroupConfig } from './group.js';
 import { quotaNameOf } from './client-quota.js';
 import type { Field, ObjectField } from './fields.js';
-import type { Resource } from './resource-status.js';
 import { authentication, inOwnFields } from './strimzi.js';
 import { tenantFields } from './tenant.js';
 
@@ -324,9 +323,4 @@ export function clusterNameOf(kind: KindName, metadataName: string, spec: unknow
   const name = typeof values['name'] === 'string' ? values['name'] : metadataName;
   if (kind === 'ClientQuota') return quotaNameOf(values, metadataName);
   return kind === 'User' && isCertified(values) ? certifiedName(name) : name;
-}
-
-/** What a resource stands for: as it was when the operator first made it, whatever its spec says by now. */
-export function standsFor(kind: KindName, { metadata, spec, status }: Resource): string | undefined {
-  return status?.name ?? clusterNameOf(kind, metadata.name, spec);
 }

@@ -1,6 +1,5 @@
-/** What makes a resource Ready beside being as declared, and what its status shows. */
-import { connectorWorks, mirrorWorks, nextStatus, planConnector, topicWorks } from './index.js';
-import type { Resource } from './index.js';
+/** What makes a resource Ready beside being as declared. */
+import { connectorWorks, mirrorWorks, planConnector, topicWorks } from './index.js';
 
 const runs = (...states: readonly string[]) => states.map((state, id) => ({ id, state, worker_id: 'w:1' }));
 
@@ -27,17 +26,6 @@ test('a mirror works once the other cluster answers, a topic while its partition
   expect(mirrorWorks({ ...link, sourceClusterId: '' }, 0).problem?.reason).toBe('Starting');
   const partitions = [1, -1].map((leader, partition) => ({ partition, leader }));
   expect(topicWorks({ topicId: 'id', partitions }).problem?.message).toBe('1 of 2 partitions have no leader: 1');
-});
-
-test('a status forgets what is not so any more, and keeps what could not be asked', () => {
-  const resource: Resource = { metadata: { name: 'c', generation: 1 }, status: { name: 'c' } };
-  const ready = { isReady: true, reason: 'AsDeclared', message: 'fine' };
-  const status = nextStatus(resource, { ...ready, shown: { lag: 1, topicId: 't' } }, 'monday');
-  const told = { ...resource, status: { ...resource.status, ...status } };
-  expect(nextStatus(told, { ...ready, shown: { topicId: 't', lag: 1 } }, 'tuesday')).toBeUndefined();
-  expect(nextStatus(told, { ...ready, shown: { topicId: 't' } }, 'tuesday')).toMatchObject({ lag: null, topicId: 't' });
-  const away = { isReady: false, reason: 'NETWORK_EXCEPTION', message: 'no answer' };
-  expect(nextStatus(told, away, 'tuesday')).toMatchObject({ lag: 1, topicId: 't' });
 });
 
 test('a connector is kept in the state that is declared, and otherwise in the one that it was told', () => {

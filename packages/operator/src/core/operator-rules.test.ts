@@ -67,3 +67,14 @@ test('custom resources have no fields that only files can have', () => {
   expect(text).not.toContain('"env"');
   expect(text).toContain('[has(self.secretKeyRef), has(self.none)].filter(given, given).size() == 1');
 });
+
+test('a status forgets what is not so any more, and keeps what could not be asked', () => {
+  const resource: Resource = { metadata: { name: 'c', generation: 1 }, status: { name: 'c' } };
+  const ready = { isReady: true, reason: 'AsDeclared', message: 'fine' };
+  const status = nextStatus(resource, { ...ready, shown: { lag: 1, topicId: 't' } }, 'monday');
+  const told = { ...resource, status: { ...resource.status, ...status } };
+  expect(nextStatus(told, { ...ready, shown: { topicId: 't', lag: 1 } }, 'tuesday')).toBeUndefined();
+  expect(nextStatus(told, { ...ready, shown: { topicId: 't' } }, 'tuesday')).toMatchObject({ lag: null, topicId: 't' });
+  const away = { isReady: false, reason: 'NETWORK_EXCEPTION', message: 'no answer' };
+  expect(nextStatus(told, away, 'tuesday')).toMatchObject({ lag: 1, topicId: 't' });
+});

@@ -1,8 +1,6 @@
 /** The kinds as Kubernetes' custom resources, from the same fields that `apply` checks. */
-import { API_GROUP, KINDS } from './kinds.js';
-import type { Kind, KindName } from './kinds.js';
-import type { Among, Field, ObjectField } from './fields.js';
-import { furtherFields } from './strimzi.js';
+import { API_GROUP, KINDS, furtherFields } from '@barnabas/state/core';
+import type { Among, Field, Kind, KindName, ObjectField } from '@barnabas/state/core';
 
 type Schema = Readonly<Record<string, unknown>>;
 

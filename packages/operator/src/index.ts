@@ -1,4 +1,5 @@
 /** The operator for Kubernetes. */
+export { customResources } from './core/index.js';
 export { KubernetesApi, KubernetesError } from './kubernetes-api.js';
 export type { KubernetesServer } from './kubernetes-api.js';
 export { prepareAuthority, runOperator } from './operator.js';

@@ -1,4 +1,6 @@
 /** Resources of Kubernetes as the operator needs them, and what it writes into their `status`. */
+import { clusterNameOf } from '@barnabas/state/core';
+import type { KindName } from '@barnabas/state/core';
 
 export interface Resource {
   readonly apiVersion?: string;
@@ -104,4 +106,9 @@ export function isNews(before: Resource | undefined, { metadata }: Resource): bo
 export function oldestOf(resources: readonly [Resource, ...Resource[]]): Resource {
   const ageOf = ({ metadata }: Resource) => `${metadata.creationTimestamp ?? ''} ${metadata.name}`;
   return resources.reduce((oldest, one) => (ageOf(one) < ageOf(oldest) ? one : oldest));
+}
+
+/** What a resource stands for: as it was when the operator first made it, whatever its spec says by now. */
+export function standsFor(kind: KindName, { metadata, spec, status }: Resource): string | undefined {
+  return status?.name ?? clusterNameOf(kind, metadata.name, spec);
 }

@@ -4,14 +4,12 @@
  */
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
-import { carryOut } from '../cluster/carry-out.js';
-import { planFor, planRemoval } from '../cluster/objects.js';
-import type { Target } from '../cluster/target.js';
-import { worksNow } from '../cluster/works.js';
-import { API_GROUP, commonNameOf, declare, isCertified, nextStatus, oldestOf } from '../core/index.js';
-import type { Declaration, DeletionPolicy, Kind, Resource, Verdict } from '../core/index.js';
-import { resolveSources } from '../sources.js';
-import type { Sources } from '../sources.js';
+import { carryOut, planFor, planRemoval, worksNow, resolveSources } from '@barnabas/state';
+import type { Target, Sources } from '@barnabas/state';
+import { API_GROUP, commonNameOf, declare, isCertified } from '@barnabas/state/core';
+import type { Declaration, DeletionPolicy, Kind } from '@barnabas/state/core';
+import { nextStatus, oldestOf } from './core/index.js';
+import type { Resource, Verdict } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import { ownCertificate } from './user-certificate.js';
 import type { CertificateOptions } from './user-certificate.js';

@@ -1,8 +1,8 @@
 /** Holds the Lease of the operators of one cluster, so that one of them works at a time. */
 import { setMaxListeners } from 'node:events';
 import type { Clock, Logger } from '@barnabas/common';
-import { mayTake, seeLease, takenLease } from '../core/index.js';
-import type { LeaseSpec, SeenLease } from '../core/index.js';
+import { mayTake, seeLease, takenLease } from './core/index.js';
+import type { LeaseSpec, SeenLease } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { pause } from './pause.js';

@@ -2,8 +2,9 @@
  * All resources of one kind, kept current by list and watch. Whatever goes wrong with a watch ends in a new list: a
  * version that the server has forgotten (410 Gone), a server that restarts, a connection that is silent.
  */
+import { growingPauseMs } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
-import type { Resource } from '../core/index.js';
+import type { Resource } from './core/index.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { pause } from './pause.js';
@@ -24,18 +25,17 @@ interface List {
   readonly items: readonly Resource[];
 }
 
-const FIRST_PAUSE_MS = 200;
-const LONGEST_PAUSE_MS = 10_000;
+const PAUSE = { minMs: 200, maxMs: 10_000 };
 
 /** Resolves when the signal is aborted. */
 export async function followResources(options: FollowOptions, signal: AbortSignal): Promise<void> {
   const { path, logger } = options;
   const known = new Set<string>();
-  let pauseMs = FIRST_PAUSE_MS;
+  let failures = 0;
   while (!signal.aborted) {
     try {
       let version = await list(options, known, signal);
-      pauseMs = FIRST_PAUSE_MS;
+      failures = 0;
       while (!signal.aborted) version = await watch(options, known, version, signal);
     } catch (error) {
       if (signal.aborted) return;
@@ -45,8 +45,8 @@ export async function followResources(options: FollowOptions, signal: AbortSigna
         const action = 'look at the API server, and at the rights of the service account';
         logger.warn('Resources cannot be followed', { action, path, error: String(error) });
       }
-      await pause(isForgotten ? FIRST_PAUSE_MS : pauseMs, signal);
-      pauseMs = Math.min(pauseMs * 2, LONGEST_PAUSE_MS);
+      failures++;
+      await pause(isForgotten ? PAUSE.minMs : growingPauseMs(PAUSE, failures), signal);
     }
   }
 }

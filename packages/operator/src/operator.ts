@@ -3,9 +3,11 @@
  * regularly. One of several works at a time.
  */
 import type { Clock, Logger, Metrics, Sample } from '@barnabas/common';
-import type { Target } from '../cluster/target.js';
-import { API_GROUP, KINDS, isNews, standsFor } from '../core/index.js';
-import type { Kind, Resource } from '../core/index.js';
+import type { Target } from '@barnabas/state';
+import { API_GROUP, KINDS } from '@barnabas/state/core';
+import type { Kind } from '@barnabas/state/core';
+import { isNews, standsFor } from './core/index.js';
+import type { Resource } from './core/index.js';
 import { ClientsAuthority } from './clients-authority.js';
 import { followResources } from './follow-resources.js';
 import type { KubernetesApi } from './kubernetes-api.js';

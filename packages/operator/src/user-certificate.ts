@@ -5,8 +5,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { makeCertificate, makeKeystore } from '@barnabas/rpc';
 import type { CertifiedKey } from '@barnabas/rpc';
-import { certifiedName, commonNameOf } from '../core/index.js';
-import type { Resource } from '../core/index.js';
+import { certifiedName, commonNameOf } from '@barnabas/state/core';
+import type { Resource } from './core/index.js';
 import type { ClientsAuthority } from './clients-authority.js';
 import { keepSecret, makePassword, propertiesOf } from './user-secret.js';
 import type { OwnSecretOptions } from './user-secret.js';

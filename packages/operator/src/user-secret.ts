@@ -1,6 +1,6 @@
 /** The Secret with which a user logs in: what is in it is made here, and kept there alone. */
 import { randomBytes } from 'node:crypto';
-import type { Resource } from '../core/index.js';
+import type { Resource } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 

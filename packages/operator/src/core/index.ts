@@ -1,0 +1,3 @@
+export * from './lease.js';
+export * from './resource-status.js';
+export * from './resources.js';
