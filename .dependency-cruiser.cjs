@@ -26,7 +26,7 @@ const core = {
   'packages/raft': ['packages/raft/src/core', 'packages/common', 'packages/protocol', 'packages/store', 'packages/rpc'],
   'packages/log': ['packages/common', 'packages/protocol', 'packages/store'],
   // rpc only in the entry points `follower` and `service`, which brokers and gateways share; cores import the main one.
-  'packages/metadata': ['packages/common', 'packages/protocol', 'packages/store', 'packages/rpc'],
+  'packages/metadata': ['packages/common', 'packages/protocol', 'packages/rpc'],
   'packages/client': ['packages/common', 'packages/protocol', 'packages/rpc'],
   'packages/subscribe/src/core': ['packages/common', 'packages/protocol', 'packages/client/src/group'],
   'packages/subscribe': [
@@ -51,7 +51,6 @@ const core = {
     'services/controller/src/core',
     'packages/raft',
     'packages/metadata',
-    'packages/client',
     'packages/rpc',
     'packages/protocol',
     'packages/common',
