@@ -1,3 +1,4 @@
+import { deferred } from '@barnabas/common';
 import { TaskSet } from './task-set.js';
 
 const CLICKS = { topic: 'clicks', partition: 2 };
@@ -89,4 +90,29 @@ test('a transaction is not committed in the name of a later life of the member',
   consumer.incarnation = 2;
   await expect(tasks.commit()).rejects.toThrow('has dropped this instance');
   expect(committed).toEqual([1]);
+});
+
+test('a task that is closed while it is restored is no failure of the application', async () => {
+  const consumer = Object.assign(new LosingConsumer(), { committed: async () => [], seek: () => {} });
+  const failures: unknown[] = [];
+  const makeTask = () => {
+    const restored = deferred<void>();
+    const close = async () => {
+      restored.reject(new Error('the task was closed while it was restored'));
+      await restored.promise.catch(() => undefined);
+    };
+    return { start: () => restored.promise, close };
+  };
+  const tasks = new TaskSet({
+    subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
+    names: { inTopology: (topic: string) => topic },
+    outputs: { isTransactional: true, abort: async () => {} },
+    consumer,
+    makeTask,
+    onProgress: () => {},
+    onFailure: (error: unknown) => failures.push(error),
+  } as never);
+  tasks.assigned([CLICKS]);
+  await tasks.revive();
+  expect([tasks.all.length, failures]).toEqual([1, []]);
 });

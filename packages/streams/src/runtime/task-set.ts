@@ -198,8 +198,10 @@ export class TaskSet {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.all.map((task) => task.close()));
+    const tasks = this.all;
+    // First: the start of a task that is closed while it is restored rejects, which is a failure of those that are here.
     this.#tasks.clear();
+    await Promise.all(tasks.map((task) => task.close()));
   }
 
   /** Those that the group has not taken away meanwhile: `lost` or `released` comes for the others in its turn. */
