@@ -3,11 +3,11 @@ import { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import { GroupOffsets } from './offsets.js';
 
-const committed: number[] = [];
+const committed: v1.OffsetToCommit[] = [];
 let stored = 0;
 const groups = {
   async commitOffsets({ offsets }: v1.CommitOffsetsRequest) {
-    committed.push(...offsets.map(({ offset }) => offset));
+    committed.push(...offsets);
     return v1.CommitOffsetsResponse.create({ results: offsets.map(() => v1.CommittedOffsetResult.create()) });
   },
   async fetchOffsets({ partitions }: v1.FetchOffsetsRequest) {
@@ -40,5 +40,5 @@ test.each([
   );
   await offsets.fetch('readers', [place], {});
   expect(await offsets.commit('readers', undefined, [{ ...place, offset, metadata: '' }])).toEqual([0]);
-  expect(committed).toEqual([expected]);
+  expect(committed).toMatchObject([{ offset: expected, replaces: true }]);
 });

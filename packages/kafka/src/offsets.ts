@@ -1,7 +1,7 @@
 /**
- * Offsets that a Kafka client commits over one connection. For Kafka the last commit counts, here the one of more rewinds or
- * of a higher offset (docs/protocols/groups.md, section 7). So it is kept what the client has seen or committed last: a
- * lower offset than that goes back on purpose.
+ * Offsets that a Kafka client commits over one connection. For Kafka the last commit counts, so each replaces what is there
+ * (docs/protocols/groups.md, section 7). Rewinds cannot be counted here: a new connection, such as that of a transactional
+ * producer, does not know how often the group has gone back.
  *
  * Some clients (kafkajs) commit -1 or -2, the latest or the earliest offset, where the group's next records are gone. Kafka
  * keeps that as no offset. Here it is the offset that it names, but -1 leaves no record out that is behind those which
@@ -30,7 +30,8 @@ export interface PlacedOffset extends Place {
 const [LATEST, EARLIEST] = [-1, -2];
 
 export class GroupOffsets {
-  readonly #last = new Map<string, { readonly offset: number; readonly rewinds: number }>();
+  /** What the client has seen or committed last. */
+  readonly #last = new Map<string, number>();
 
   constructor(
     private readonly groups: () => ServiceClient<v1.GroupServiceDefinition>,
@@ -45,19 +46,16 @@ export class GroupOffsets {
     transaction?: v1.OffsetTransaction,
   ): Promise<readonly number[]> {
     const placed = await Promise.all(given.map((place) => this.#found(groupId, place)));
-    const offsets = placed.map(({ offset, leaderEpoch, metadata, ...place }) => {
-      const before = this.#last.get(idOf(groupId, place));
-      const rewinds = before && before.rewinds + (offset < before.offset ? 1 : 0);
-      return v1.OffsetToCommit.create({ partition: place, offset, leaderEpoch, metadata, rewinds });
-    });
+    const offsets = placed.map(({ offset, leaderEpoch, metadata, ...place }) =>
+      v1.OffsetToCommit.create({ partition: place, offset, leaderEpoch, metadata, replaces: true }),
+    );
     const request = v1.CommitOffsetsRequest.create({ groupId, ...member, offsets, transaction });
     const { results, error } = await this.groups().commitOffsets(request);
     const told = member === undefined || member.incarnation > 0 ? toClassic : (code: number) => code;
     if (error !== undefined) throw errorFromProto({ ...error, code: told(error.code) });
     return placed.map((place, index) => {
       const code = told(results[index]?.error?.code ?? 0);
-      const rewinds = offsets[index]?.rewinds ?? 0;
-      if (code === 0) this.#last.set(idOf(groupId, place), { offset: place.offset, rewinds });
+      if (code === 0) this.#last.set(idOf(groupId, place), place.offset);
       return code;
     });
   }
@@ -73,7 +71,7 @@ export class GroupOffsets {
       if (error !== undefined) throw errorFromProto(error);
       return offset;
     });
-    const last = this.#last.get(idOf(groupId, place))?.offset ?? -1;
+    const last = this.#last.get(idOf(groupId, place)) ?? -1;
     const isDeleted = last >= 0 && last < earliest;
     return { ...place, offset: place.offset === EARLIEST || isDeleted ? earliest : latest, leaderEpoch: undefined };
   }
@@ -88,12 +86,12 @@ export class GroupOffsets {
     const request = v1.FetchOffsetsRequest.create({ groupId, partitions: places, ...asked });
     const { offsets, error } = await this.groups().fetchOffsets(request);
     if (error !== undefined) throw errorFromProto(error);
-    return offsets.map(({ partition: place, offset, leaderEpoch, metadata, error: failure, rewinds }) => {
+    return offsets.map(({ partition: place, offset, leaderEpoch, metadata, error: failure }) => {
       const { topic = '', topicId = '', partition = 0 } = place ?? {};
       if (failure === undefined) {
         // A client names topics in one way or the other.
         for (const id of ['', topicId]) {
-          this.#last.set(idOf(groupId, { topic, topicId: id, partition }), { offset, rewinds });
+          this.#last.set(idOf(groupId, { topic, topicId: id, partition }), offset);
         }
       }
       return { topic, topicId, partition, offset, leaderEpoch, metadata, code: failure?.code ?? 0 };

@@ -2735,7 +2735,10 @@ type OffsetToCommit struct {
 	// The offset is a copy of the one that the group has committed in the cluster that this topic mirrors. It does not
 	// expire (offsets.retention.minutes) before the topic is promoted; whoever copies it deletes it when the source does.
 	// Refused with POLICY_VIOLATION for a topic that is no mirror, and ignored in commits of members. Default: false.
-	Mirrored      *bool `protobuf:"varint,6,opt,name=mirrored,proto3,oneof" json:"mirrored,omitempty"`
+	Mirrored *bool `protobuf:"varint,6,opt,name=mirrored,proto3,oneof" json:"mirrored,omitempty"`
+	// Takes the place of what is committed, whatever `rewinds` says: for members that do not count, and send each commit
+	// after the answer to the one before, as clients of Apache Kafka do. Default: false.
+	Replaces      *bool `protobuf:"varint,7,opt,name=replaces,proto3,oneof" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2808,6 +2811,13 @@ func (x *OffsetToCommit) GetRewinds() int32 {
 func (x *OffsetToCommit) GetMirrored() bool {
 	if x != nil && x.Mirrored != nil {
 		return *x.Mirrored
+	}
+	return false
+}
+
+func (x *OffsetToCommit) GetReplaces() bool {
+	if x != nil && x.Replaces != nil {
+		return *x.Replaces
 	}
 	return false
 }
@@ -5130,18 +5140,20 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
 	"producerId\x12%\n" +
-	"\x0eproducer_epoch\x18\x03 \x01(\x05R\rproducerEpoch\"\x91\x02\n" +
+	"\x0eproducer_epoch\x18\x03 \x01(\x05R\rproducerEpoch\"\xbf\x02\n" +
 	"\x0eOffsetToCommit\x129\n" +
 	"\tpartition\x18\x01 \x01(\v2\x1b.barnabas.v1.GroupPartitionR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x04 \x01(\tR\bmetadata\x12\x1d\n" +
 	"\arewinds\x18\x05 \x01(\x05H\x01R\arewinds\x88\x01\x01\x12\x1f\n" +
-	"\bmirrored\x18\x06 \x01(\bH\x02R\bmirrored\x88\x01\x01B\x0f\n" +
+	"\bmirrored\x18\x06 \x01(\bH\x02R\bmirrored\x88\x01\x01\x12\x1f\n" +
+	"\breplaces\x18\a \x01(\bH\x03R\breplaces\x88\x01\x01B\x0f\n" +
 	"\r_leader_epochB\n" +
 	"\n" +
 	"\b_rewindsB\v\n" +
-	"\t_mirrored\"\x7f\n" +
+	"\t_mirroredB\v\n" +
+	"\t_replaces\"\x7f\n" +
 	"\x15CommitOffsetsResponse\x12<\n" +
 	"\aresults\x18\x01 \x03(\v2\".barnabas.v1.CommittedOffsetResultR\aresults\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"|\n" +

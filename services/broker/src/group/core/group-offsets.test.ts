@@ -7,12 +7,12 @@ import { TestMember } from './test-kit/member.js';
 
 describe('offsets', () => {
   const commit = (at: TestCoordinator, member: TestMember, partition: number, offset: number, change = {}) => {
-    const { groupId, memberId, memberEpoch, incarnation, rewinds } = {
+    const { groupId, memberId, memberEpoch, incarnation, rewinds, replaces } = {
       ...member.request(),
       ...change,
-    } as ReturnType<TestMember['request']> & { rewinds?: number };
+    } as ReturnType<TestMember['request']> & { rewinds?: number; replaces?: boolean };
     const topicId = at.metadata.topicId('orders');
-    const offsets = [{ topicId, partition, offset, leaderEpoch: 3, metadata: 'm', rewinds }];
+    const offsets = [{ topicId, partition, offset, leaderEpoch: 3, metadata: 'm', rewinds, replaces }];
     return at.commit({ groupId, memberId, memberEpoch, incarnation, offsets })[0];
   };
   const committed = (at: TestCoordinator, partition: number) => {
@@ -121,6 +121,11 @@ describe('offsets', () => {
     expect(commit(at, one, 0, 0)).toBeUndefined();
     expect(commit(at, one, 0, 5)).toBeUndefined();
     expect(committed(at, 0)).toBe(5);
+    // As a client of Kafka commits.
+    for (const offset of [2, 7, 1]) {
+      expect(commit(at, one, 0, offset, { rewinds: 0, replaces: true })).toBeUndefined();
+      expect(committed(at, 0)).toBe(offset);
+    }
     for (const rewinds of [-1, 0.5, 2 ** 31]) expect(commit(at, one, 0, 6, { rewinds })).toBe('INVALID_REQUEST');
   });
 

@@ -54,6 +54,8 @@ export interface OffsetToCommit extends TopicPartitionId {
   readonly metadata: string;
   /** How often the group has gone back in the partition, as the committer counts; undefined: as is committed. */
   readonly rewinds?: number | undefined;
+  /** The committer does not count: the last commit wins, as in Kafka. */
+  readonly replaces?: boolean | undefined;
   /** A copy of what is committed in the cluster that the topic mirrors; of clients that are no members. */
   readonly mirrored?: boolean | undefined;
 }
@@ -106,7 +108,7 @@ export function commitOffsets(
   const member = committer(group, request);
   if (transaction !== undefined) checkTransaction(group, transaction);
   const pending: CommittedOffset[] = [];
-  const outcomes = request.offsets.map(({ topicId, partition, mirrored, ...commit }) => {
+  const outcomes = request.offsets.map(({ topicId, partition, mirrored, replaces, ...commit }) => {
     try {
       const image = existingTopic(context.image, topicId, partition);
       const topic = image.name;
@@ -115,7 +117,8 @@ export function commitOffsets(
       checkCommit(commit, context.settings);
       if (member !== undefined) checkOwnership(member, request, { topicId, partition });
       const before = plan.find(request.groupId)?.offsets.get(partitionKey(topicId, partition));
-      const rewinds = member === undefined ? rewindsOfReset(commit, before) : (commit.rewinds ?? before?.rewinds ?? 0);
+      const isCounted = member !== undefined && replaces !== true;
+      const rewinds = isCounted ? (commit.rewinds ?? before?.rewinds ?? 0) : rewindsOfReset(commit, before);
       const committed = {
         topicId,
         partition,

@@ -55,9 +55,9 @@ function toCommit(
 ): { offsets: OffsetToCommit[]; errors: ReadonlyMap<number, BarnabasError> } {
   const offsets: OffsetToCommit[] = [];
   const errors = new Map<number, BarnabasError>();
-  for (const [index, { partition, offset, leaderEpoch = -1, metadata, rewinds, mirrored }] of asked.entries()) {
+  for (const [index, { partition, offset, leaderEpoch = -1, ...others }] of asked.entries()) {
     try {
-      offsets.push({ ...identified(partition ?? NOWHERE, image), offset, leaderEpoch, metadata, rewinds, mirrored });
+      offsets.push({ ...identified(partition ?? NOWHERE, image), offset, leaderEpoch, ...others });
     } catch (error) {
       errors.set(index, refusalOf(error));
     }

@@ -589,7 +589,14 @@ export interface OffsetToCommit {
    * expire (offsets.retention.minutes) before the topic is promoted; whoever copies it deletes it when the source does.
    * Refused with POLICY_VIOLATION for a topic that is no mirror, and ignored in commits of members. Default: false.
    */
-  mirrored?: boolean | undefined;
+  mirrored?:
+    | boolean
+    | undefined;
+  /**
+   * Takes the place of what is committed, whatever `rewinds` says: for members that do not count, and send each commit
+   * after the answer to the one before, as clients of Apache Kafka do. Default: false.
+   */
+  replaces?: boolean | undefined;
 }
 
 /** Answers. */
@@ -3507,6 +3514,7 @@ function createBaseOffsetToCommit(): OffsetToCommit {
     metadata: "",
     rewinds: undefined,
     mirrored: undefined,
+    replaces: undefined,
   };
 }
 
@@ -3529,6 +3537,9 @@ export const OffsetToCommit = {
     }
     if (message.mirrored !== undefined) {
       writer.uint32(48).bool(message.mirrored);
+    }
+    if (message.replaces !== undefined) {
+      writer.uint32(56).bool(message.replaces);
     }
     return writer;
   },
@@ -3582,6 +3593,13 @@ export const OffsetToCommit = {
 
           message.mirrored = reader.bool();
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.replaces = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3604,6 +3622,7 @@ export const OffsetToCommit = {
     message.metadata = object.metadata ?? "";
     message.rewinds = object.rewinds ?? undefined;
     message.mirrored = object.mirrored ?? undefined;
+    message.replaces = object.replaces ?? undefined;
     return message;
   },
 };
