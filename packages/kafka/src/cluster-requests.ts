@@ -15,8 +15,11 @@ export const describeCluster: Answer<typeof KEYS.describeCluster> = async (ports
   const metadata = channel.client(v1.MetadataServiceDefinition);
   const found = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true })).catch(numbered);
   if ('code' in found) return told(found);
-  const brokers = cluster.nodes.map(({ id: brokerId, host, port, rack }) => {
-    return { brokerId, host, port, rack: rack === '' ? null : rack };
+  const fenced = asked.includeFencedBrokers ? (cluster.metadata.brokers?.fenced?.() ?? []) : [];
+  const others = fenced.filter(({ id }) => id !== cluster.own.id);
+  const brokers = [...cluster.nodes, ...others].map((node) => {
+    const { id: brokerId, host, port, rack } = node;
+    return { brokerId, host, port, rack: rack === '' ? null : rack, isFenced: others.includes(node) };
   });
   const clusterAuthorizedOperations = asked.includeClusterAuthorizedOperations ? allowedOnCluster(ports) : undefined;
   return { clusterId: found.clusterId, controllerId: cluster.own.id, brokers, clusterAuthorizedOperations };

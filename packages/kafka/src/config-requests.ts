@@ -52,7 +52,7 @@ interface Change extends Resource {
 
 export interface Setting {
   readonly key: string;
-  /** Null: a secret. */
+  /** Null: a secret, or a number that is not set. */
   readonly value: string | null;
   readonly source: number;
   readonly readOnly: boolean;
@@ -194,25 +194,50 @@ export async function settingsOf(
   try {
     const isOne = !cluster.hasBrokers && type === BROKER && name === String(cluster.own.id);
     const resource = { type: typeOf(type), name: isOne ? await anyBroker(channel) : name };
-    const request = { resources: [resource], keys: [...(keys ?? [])] };
+    const isWanted = ({ key }: Pick<Setting, 'key'>): boolean => !keys?.length || keys.includes(key);
+    const request = {
+      resources: [resource],
+      keys: keys?.flatMap((key) => [key, IN_HOURS.get(key) ?? []].flat()) ?? [],
+    };
     const { results } = await channel.client(v1.AdminServiceDefinition).describeConfigs(request);
     const { error, entries = [] } = results[0] ?? {};
     if (error !== undefined) return { error, settings: [] };
-    const settings = entries.map(({ source: from, value, sensitive, ...entry }) => {
+    const settings = entries.filter(isWanted).map(({ source: from, value, sensitive, ...entry }) => {
       // What is set for all brokers is set for the one that is seen.
       const isForAll = isOne && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
       const source = SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
-      return { ...entry, sensitive, value: sensitive ? null : value, source };
+      return { ...entry, sensitive, value: sensitive ? null : shownValue({ ...entry, value }, entries), source };
     });
     if (type !== GROUP) return { settings };
     const set = { source: DYNAMIC_GROUP, readOnly: false, sensitive: false, documentation: '' };
     const ofShares = (await shareSettingsOf(channel, name)).map(([key, value]) => {
       return { key, value, ...set, type: Number.isInteger(Number(value)) ? 'INT' : 'STRING' };
     });
-    return { settings: [...settings, ...ofShares.filter(({ key }) => keys?.includes(key) ?? true)] };
+    return { settings: [...settings, ...ofShares.filter(isWanted)] };
   } catch (error) {
     return { error: numbered(error), settings: [] };
   }
+}
+
+/** Keys that always have a value in Kafka, where monitors read them. Here those in milliseconds have the defaults. */
+const IN_HOURS: ReadonlyMap<string, string> = new Map([
+  ['log.retention.hours', 'log.retention.ms'],
+  ['log.roll.hours', 'log.roll.ms'],
+  ['log.roll.jitter.hours', 'log.roll.jitter.ms'],
+]);
+const HOUR_MS = 3_600_000;
+
+/** Over gRPC a key that is not set has an empty text, which clients of Kafka would parse as its type. */
+function shownValue(
+  { key, value, type }: Pick<v1.ConfigEntry, 'key' | 'value' | 'type'>,
+  entries: readonly v1.ConfigEntry[],
+): string | null {
+  if (value !== '' || type === undefined || type === 'STRING' || type === 'LIST') return value;
+  const finer = IN_HOURS.get(key);
+  const ms = finer === undefined ? undefined : entries.find((entry) => entry.key === finer)?.value;
+  if (ms === undefined) return null;
+  // -1 is no limit in either unit.
+  return Number(ms) < 0 ? ms : String(Math.min(2 ** 31 - 1, Math.ceil(Number(ms) / HOUR_MS)));
 }
 
 async function anyBroker(channel: AdministrationPorts['channel']): Promise<string> {

@@ -1,6 +1,6 @@
 /** What the metadata that a node follows says to Kafka's clients. */
 import { endpointOf, KAFKA_ENDPOINT } from '@barnabas/metadata';
-import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
+import type { BrokerImage, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { KafkaBrokers, KafkaMetadata, KafkaNode } from './seen-cluster.js';
 
 /** `own`: the broker of this process, where it has a port for Kafka's clients. */
@@ -25,14 +25,15 @@ function brokersOf(source: Pick<MetadataSource, 'image'>, own: KafkaBrokers['own
     const { brokers } = source.image;
     if (known?.brokers === brokers) return known;
     const serving = [...brokers.values()].filter(({ fenced }) => !fenced);
-    const nodes = serving.flatMap((broker) => {
-      const endpoint = endpointOf(broker, KAFKA_ENDPOINT);
-      return endpoint === undefined
-        ? []
-        : { id: broker.id, rack: broker.rack, host: endpoint.host, port: endpoint.port };
-    });
+    const nodes = serving.flatMap(withPort);
     known = { brokers, nodes, isComplete: nodes.length === serving.length };
     return known;
   };
-  return { own, all: () => current().nodes, isComplete: () => current().isComplete };
+  const fenced = () => [...source.image.brokers.values()].filter((broker) => broker.fenced).flatMap(withPort);
+  return { own, all: () => current().nodes, fenced, isComplete: () => current().isComplete };
+}
+
+function withPort(broker: BrokerImage): readonly KafkaNode[] {
+  const endpoint = endpointOf(broker, KAFKA_ENDPOINT);
+  return endpoint === undefined ? [] : [{ id: broker.id, rack: broker.rack, host: endpoint.host, port: endpoint.port }];
 }

@@ -1,5 +1,6 @@
 /** Quotas, passwords, metrics and features: what Kafka's tools send, as the services that keep it are asked. */
 import { SeenCluster } from './seen-cluster.js';
+import type { KafkaMetadata } from './seen-cluster.js';
 import { pbkdf2Sync } from 'node:crypto';
 import { KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { Access } from '@barnabas/metadata/access';
@@ -17,6 +18,7 @@ let heard: unknown[];
 let answer: object;
 let forbidden: ReadonlySet<string>;
 const NOTHING_KNOWN = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
+let known: KafkaMetadata;
 const service = new Proxy(
   {},
   {
@@ -31,7 +33,7 @@ const channel = { client: () => service } as unknown as Channel;
 function ask<Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) {
   const permits = ({ operation }: Access) => !forbidden.has(operation);
   const client = { software: { name: 'apache-kafka-java', version: '4.4.0' }, permits, nowMs: () => 0 };
-  const ports = { channel, cluster: new SeenCluster({ host: 'here', port: 1 }, NOTHING_KNOWN), ...client };
+  const ports = { channel, cluster: new SeenCluster({ host: 'here', port: 1 }, known), ...client };
   return askFor(ADMINISTRATION, ports, key, request, version);
 }
 
@@ -57,6 +59,7 @@ function metric(name: string, kind: number, points: readonly (readonly [value: n
 
 beforeEach(() => {
   heard = [];
+  known = NOTHING_KNOWN;
   forbidden = new Set();
 });
 
@@ -128,6 +131,40 @@ test('a topic is told with its size, id and settings to clients that know of the
   const [old] = (await ask(KEYS.createTopics, request, 2)).topics;
   expect(old).toMatchObject({ name: 'a', topicId: '', numPartitions: -1 });
   expect(heard).toHaveLength(3);
+});
+
+test('a topic with a gap in its partitions, or a null for a setting, is refused', async () => {
+  answer = { results: [] };
+  const assignments = [0, 2].map((partitionIndex) => ({ partitionIndex, brokerIds: [1] }));
+  const topics = [
+    { name: 'a', assignments },
+    { name: 'b', configs: [{ name: 'cleanup.policy', value: null }] },
+  ];
+  const brokers = { own: { id: 1, rack: '' }, all: () => [], isComplete: () => true };
+  known = { ...NOTHING_KNOWN, brokers };
+  expect((await ask(KEYS.createTopics, { topics })).topics).toMatchObject([
+    {
+      errorCode: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+      errorMessage: expect.stringContaining('partition 1') as string,
+    },
+    { errorCode: v1.ErrorCode.INVALID_CONFIG },
+  ]);
+  expect(heard).toMatchObject([{ topics: [] }]);
+});
+
+test('a number that is not set is null, and hours follow from milliseconds', async () => {
+  const entries = [
+    { key: 'log.retention.ms', value: '604800000', type: 'LONG' },
+    { key: 'log.retention.minutes', value: '', type: 'INT' },
+    { key: 'log.retention.hours', value: '', type: 'INT' },
+    { key: 'cordoned.log.dirs', value: '', type: 'LIST' },
+  ];
+  answer = { results: [{ entries }] };
+  const configurationKeys = entries.slice(1).map(({ key }) => key);
+  const resources = [{ resourceType: 4, resourceName: '2', configurationKeys }];
+  const { results } = await ask(KEYS.describeConfigs, { resources });
+  expect(results[0]?.configs.map(({ value }) => value)).toEqual([null, '168', '']);
+  expect(heard).toMatchObject([{ keys: expect.arrayContaining(['log.retention.ms']) as string[] }]);
 });
 
 test('clients that do not know of quotas for changes try again', async () => {

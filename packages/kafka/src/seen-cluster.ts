@@ -38,6 +38,8 @@ export interface KafkaBrokers {
   readonly own: Pick<KafkaNode, 'id' | 'rack'>;
   /** Those that serve: the same array until there is a change. */
   readonly all: () => readonly KafkaNode[];
+  /** Those that are registered and do not serve. */
+  readonly fenced?: () => readonly KafkaNode[];
   /** Every broker that serves has such a port. */
   readonly isComplete: () => boolean;
 }

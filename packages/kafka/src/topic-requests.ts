@@ -7,6 +7,7 @@ import type { AdministrationPorts } from './apis.js';
 import { settingsOf, TOPIC } from './config-requests.js';
 import type { Setting } from './config-requests.js';
 import type { KEYS } from './messages/table.js';
+import type { Requests } from './messages/types.js';
 
 const { ErrorCode } = v1;
 
@@ -28,18 +29,38 @@ function within(version: number, knowsQuota: number, error: v1.Error | undefined
 /** From this version on the answer tells of topics what they are like. */
 const WITH_TOPICS = 5;
 
+/** For a count that the cluster chooses. */
+const DEFAULT = -1;
+
+/** What controllers cannot refuse, since their request has no way to say it. */
+function faultOf(
+  { assignments, configs }: Requests[typeof KEYS.createTopics]['topics'][number],
+  hasBrokers: boolean,
+): { readonly code: number; readonly message: string } | undefined {
+  if (assignments.length > 0 && !hasBrokers) return BY_HAND;
+  const numbers = new Set(assignments.map(({ partitionIndex }) => partitionIndex));
+  const missing = assignments.findIndex((_, number) => !numbers.has(number));
+  if (missing >= 0) {
+    const message = `partition ${missing} has no replicas: number the partitions from 0, without gaps`;
+    return { code: ErrorCode.INVALID_REPLICA_ASSIGNMENT, message };
+  }
+  const empty = configs.find(({ value }) => value === null);
+  return (
+    empty && { code: ErrorCode.INVALID_CONFIG, message: `${empty.name} is null: give it a value, or leave it out` }
+  );
+}
+
 export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { topics, timeoutMs, validateOnly }) => {
   const { channel, version, cluster } = ports;
-  const isByHand = ({ assignments }: (typeof topics)[number]): boolean => assignments.length > 0;
-  const made = topics.filter((topic) => cluster.hasBrokers || !isByHand(topic));
+  const made = topics.filter((topic) => faultOf(topic, cluster.hasBrokers) === undefined);
   const wanted = made.map(({ name, numPartitions, replicationFactor, configs, assignments }) =>
     v1.NewTopic.create({
       name,
       assignments: assignments
         .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
         .map(({ brokerIds }) => ({ replicas: [...brokerIds] })),
-      partitions: numPartitions < 0 ? undefined : numPartitions,
-      replicationFactor: replicationFactor < 0 ? undefined : replicationFactor,
+      partitions: numPartitions === DEFAULT ? undefined : numPartitions,
+      replicationFactor: replicationFactor === DEFAULT ? undefined : replicationFactor,
       configs: Object.fromEntries(configs.map((config) => [config.name, config.value ?? ''])),
     }),
   );
@@ -53,7 +74,7 @@ export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { to
       topics.map(async (topic) => {
         const { name, configs } = topic;
         const result = results[made.indexOf(topic)];
-        const error = !made.includes(topic) ? BY_HAND : within(version, KNOWS_QUOTA.createTopics, result?.error);
+        const error = faultOf(topic, cluster.hasBrokers) ?? within(version, KNOWS_QUOTA.createTopics, result?.error);
         if (error !== undefined || result === undefined || !('topicId' in result)) return { name, ...told(error) };
         const { topicId, partitions: numPartitions, replicationFactor } = result;
         const about = { name, topicId, ...DONE, numPartitions, replicationFactor };
