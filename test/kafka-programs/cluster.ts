@@ -1,12 +1,15 @@
 /**
  * What Kafka's programs run against: three brokers with ports for Kafka clients, or two gateways in front of them, in this
- * process.
+ * process. Brokers that are to be killed have a process each.
  */
+import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
 import type { RunningNode } from '@barnabas/cli/node';
 import { formatAddress } from '@barnabas/common/config';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
+import { NodeProcess } from '../support/node-process.js';
 import { addressOf, freePorts, Nodes } from '../support/nodes.js';
+import { waitFor } from './waiting.js';
 
 const BROKERS = 3;
 /** Of groups: dead members are noticed soon. */
@@ -24,10 +27,15 @@ export interface ClusterOptions {
   readonly advertised?: readonly string[];
   /** Of all nodes. */
   readonly config?: Readonly<Record<string, unknown>>;
+  /** Of one broker, which may keep things in the directory. */
+  readonly configOf?: (id: number, directory: string) => Readonly<Record<string, string>>;
+  /** Each broker is a process of its own, with a log in the cluster's directory. */
+  readonly canKill?: boolean;
 }
 
 export class Cluster {
   readonly #nodes = new Nodes();
+  readonly #processes = new Map<number, NodeProcess>();
   #quorum: Readonly<Record<string, unknown>> = {};
   #client: BarnabasClient | undefined;
   #schemas = '';
@@ -64,7 +72,7 @@ export class Cluster {
     this.#quorum = { ...config, 'controller.quorum.voters': `1@${addressOf(controller, 'controller')}` };
     const ports = await freePorts(this.at === 'brokers' ? BROKERS : 2);
     this.#places = ports.map((port) => `127.0.0.1:${port}`);
-    await Promise.all(this.#brokers.map((id) => this.#startBroker(id)));
+    await Promise.all(this.brokers.map((id) => this.startBroker(id)));
     if (this.at === 'gateways') await Promise.all(this.#places.map((_, index) => this.#startGateway(index)));
     const own = await this.#nodes.start({ name: 'gateway', roles: ['gateway'], config: this.#quorum });
     this.#client = this.#nodes.client(own, { route: 'bootstrap' });
@@ -77,16 +85,16 @@ export class Cluster {
     const { partitions = [] } = topic ?? {};
     const { leader = -1 } = partitions[coordinatorPartition(groupId, partitions.length)] ?? {};
     await this.#nodes.stop(`broker-${leader}`);
-    await this.#startBroker(leader);
+    await this.startBroker(leader);
     return leader;
   }
 
   /** Clients of each in turn go on at another. */
   async restartServers(): Promise<void> {
     if (this.at === 'brokers') {
-      for (const id of this.#brokers) {
+      for (const id of this.brokers) {
         await this.#nodes.stop(`broker-${id}`);
-        await this.#startBroker(id);
+        await this.startBroker(id);
       }
       return;
     }
@@ -96,11 +104,29 @@ export class Cluster {
     }
   }
 
-  close(): Promise<void> {
-    return this.#nodes.close();
+  /** SIGKILL. */
+  async killBroker(id: number): Promise<void> {
+    const broker = this.#processes.get(id);
+    if (broker === undefined) throw new Error(`broker ${id} has no process of its own: the cluster needs canKill`);
+    if (broker.hasExited) throw new Error(`broker ${id} has ended by itself: see its log in ${this.directory}`);
+    await broker.kill();
   }
 
-  get #brokers(): readonly number[] {
+  /** Until each partition with a replica on every broker has so many in sync. */
+  untilInSync(count: number): Promise<void> {
+    return waitFor(`${count} replicas in sync`, async () => {
+      const topics = await this.client.admin().listTopics({ internal: true });
+      const partitions = topics.flatMap((topic) => topic.partitions);
+      return partitions.every(({ replicas, isr }) => replicas.length < BROKERS || isr.length === count);
+    });
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#processes.values()].map((broker) => broker.kill()));
+    await this.#nodes.close();
+  }
+
+  get brokers(): readonly number[] {
     const { firstBroker = 1 } = this.options;
     return Array.from({ length: BROKERS }, (_, index) => firstBroker + index);
   }
@@ -110,12 +136,26 @@ export class Cluster {
     return this.#nodes.start({ name: `gateway-${index}`, roles: ['gateway'], config });
   }
 
-  #startBroker(id: number): Promise<RunningNode> {
-    const index = this.#brokers.indexOf(id);
+  async startBroker(id: number): Promise<void> {
+    const index = this.brokers.indexOf(id);
     const advertised = this.options.advertised?.[index];
     const kafka = this.at !== 'brokers' ? {} : { 'kafka.listener': this.#places[index] };
     const told = advertised === undefined ? {} : { 'kafka.advertised.listener': advertised };
-    const config = { ...this.#quorum, ...kafka, ...told, ...PACE, 'node.id': id };
-    return this.#nodes.start({ name: `broker-${id}`, roles: ['broker'], config });
+    const own = this.options.configOf?.(id, this.directory);
+    const config = { ...this.#quorum, ...kafka, ...told, ...PACE, ...own, 'node.id': id };
+    const name = `broker-${id}`;
+    if (this.options.canKill !== true) {
+      await this.#nodes.start({ name, roles: ['broker'], config });
+      return;
+    }
+    const all = { listeners: 'CLIENT://127.0.0.1:0', 'broker.http.port': 0, ...config };
+    const args = [
+      ...['start', '--role', 'broker', '--data-dir', this.#nodes.directory(name), '--host', '127.0.0.1'],
+      ...Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
+      ...['--json', '--stop-with-stdin'],
+    ];
+    const broker = new NodeProcess({ args, logFile: path.join(this.directory, `${name}.log`) });
+    this.#processes.set(id, broker);
+    await broker.ready;
   }
 }

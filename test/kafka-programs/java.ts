@@ -12,6 +12,8 @@ const [jars, classes] = [path.join(cache, 'jars'), path.join(cache, 'classes')];
 const OWN = `${path.join(jars, '*')}:${classes}`;
 const optionsWith = (classPath: string): readonly string[] => [
   ...['-Xmx512m', `-Dlog4j2.configurationFile=${path.join(source, 'log4j2.properties')}`],
+  // Many short programs share few processors with the brokers: Java's second compiler would take most of them.
+  ...['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'],
   ...['-cp', classPath],
 ];
 
@@ -47,6 +49,8 @@ export class JavaProgram {
   readonly #child: ChildProcess;
   /** What it has printed. */
   readonly lines: string[] = [];
+  /** Its exit code, once all that it has printed is in `lines`; null after a signal. */
+  readonly ended: Promise<number | null>;
   /** Of a line that is not whole. */
   #rest = '';
   #news: () => void = () => undefined;
@@ -56,6 +60,7 @@ export class JavaProgram {
     this.#child = spawn('java', [...optionsWith(classPath), main, ...args], { stdio: ['ignore', 'pipe', log] });
     fs.closeSync(log);
     running.add(this.#child);
+    this.ended = new Promise((resolve) => this.#child.once('close', resolve));
     this.#child.once('exit', () => {
       running.delete(this.#child);
       this.#news();

@@ -1,22 +1,29 @@
 /**
  * `npm run kafka-programs`: programs of Apache Kafka run unchanged over the brokers' ports for Kafka clients, and are killed
- * meanwhile. `-- --only streams` runs a part of them, `--at gateways` lets them see a cluster of a single broker. Needs
- * Java 17 and Maven. Exit: 0 all is right, 1 it is not.
+ * meanwhile. `-- --only streams` runs a part of them, `--at gateways` leads them to gateways, `--minutes 20` kills brokers
+ * for so long (part `kills`, default 1). The parts `replicas`, `exporter` and `console` are always at brokers.
+ * Needs Java 17 and Maven; `exporter` needs Go, `console` Python and tmux. Exit: 0 all is right, 1 it is not.
  */
 import { parseArgs } from 'node:util';
 import { Cluster } from './cluster.js';
 import { moveLines } from './connect.js';
+import { useConsole } from './console.js';
+import { exportMetrics } from './exporter.js';
 import { installPrograms } from './java.js';
+import { killBrokers } from './kills.js';
+import type { KillOptions } from './kills.js';
 import { joinTogether } from './members.js';
 import { workTogether } from './queues.js';
+import { moveReplicas } from './replicas.js';
 import { restartMembers } from './restarts.js';
+import { rewindOffsets } from './rewinds.js';
 import { countWords } from './streams.js';
 import { copyTopics } from './mirror-maker.js';
 import { useStreamsTool } from './streams-tool.js';
 import { useTools } from './tools.js';
 import { transferOn } from './transfers.js';
 
-type Part = (cluster: Cluster, step: (text: string) => void) => Promise<readonly string[]>;
+type Part = (cluster: Cluster, step: (text: string) => void, options: KillOptions) => Promise<readonly string[]>;
 
 const PARTS: Readonly<Record<string, Part>> = {
   streams: async (cluster, step) => [
@@ -32,20 +39,28 @@ const PARTS: Readonly<Record<string, Part>> = {
   members: joinTogether,
   restarts: restartMembers,
   transfers: transferOn,
+  rewinds: rewindOffsets,
   queues: workTogether,
   'mirror-maker': copyTopics,
   tools: useTools,
+  replicas: (_, step) => moveReplicas(step),
+  exporter: (_, step) => exportMetrics(step),
+  console: (_, step) => useConsole(step),
+  kills: (_, step, options) => killBrokers(step, options),
 };
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       only: { type: 'string', default: Object.keys(PARTS).join(',') },
+      minutes: { type: 'string', default: '1' },
       at: { type: 'string', default: 'brokers' },
     },
   });
   const { at } = values;
   if (at !== 'brokers' && at !== 'gateways') throw new Error('--at takes brokers and gateways');
+  const minutes = Number(values.minutes);
+  if (!(minutes >= 0)) throw new Error(`--minutes takes a number, not ${values.minutes}`);
   const parts = values.only.split(',').map((name) => {
     const part = PARTS[name];
     if (part === undefined) throw new Error(`there is no part ${name}: choose of ${Object.keys(PARTS).join(', ')}`);
@@ -58,7 +73,7 @@ async function main(): Promise<number> {
   const problems: string[] = [];
   try {
     await cluster.start();
-    for (const part of parts) problems.push(...(await part(cluster, step)));
+    for (const part of parts) problems.push(...(await part(cluster, step, { at, minutes })));
   } catch (error) {
     problems.push(error instanceof Error ? (error.stack ?? error.message) : String(error));
   }

@@ -4,14 +4,22 @@ import path from 'node:path';
 import type { Cluster } from './cluster.js';
 import { runTool } from './java.js';
 
-export async function useTools(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
-  const problems: string[] = [];
-  const run = async (tool: string, words: string, expected: RegExp): Promise<void> => {
-    const args = ['--bootstrap-server', cluster.kafka, ...words.split(' ')];
+/** Runs a tool of org.apache.kafka.tools. One that fails, or does not print what is expected, is added to the problems. */
+export const toolsAt =
+  ({ kafka }: Cluster, problems: string[]) =>
+  async (tool: string, words: string, expected: RegExp): Promise<void> => {
+    const all = words.split(' ');
+    // This tool takes its command before all options.
+    const command = tool === 'ClusterTool' ? all.splice(0, 1) : [];
+    const args = [...command, '--bootstrap-server', kafka, ...all];
     const { code, out } = await runTool(`org.apache.kafka.tools.${tool}`, ...args);
     if (code === 0 && expected.test(out)) return;
     problems.push(`${tool} ${words}: ended with ${code}, and ${expected.source} is not in\n${out.slice(0, 1_500)}`);
   };
+
+export async function useTools(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
+  const problems: string[] = [];
+  const run = toolsAt(cluster, problems);
   const cuts = path.join(cluster.directory, 'cuts.json');
   fs.writeFileSync(cuts, JSON.stringify({ version: 1, partitions: [{ topic: 'tools', partition: 0, offset: 2 }] }));
 

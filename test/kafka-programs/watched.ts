@@ -1,0 +1,78 @@
+/** What monitors of Kafka are shown: a topic and a group that lags, with all brokers, without one, and with it back. */
+import { Cluster } from './cluster.js';
+
+export const [TOPIC, GROUP] = ['orders', 'billing'];
+export const PARTITIONS = [0, 1, 2];
+/** In each partition: the first offset that is not deleted, and that of the group. */
+export const [OLDEST, COMMITTED] = [2, 4];
+const RECORDS_A_STAGE = 5;
+const KILLED = 3;
+
+export interface Stage {
+  /** Those that serve, each with a replica of each partition. */
+  readonly brokers: readonly number[];
+  /** Of each partition. */
+  readonly end: number;
+}
+
+export interface Monitor {
+  /** Resolves with what it shows wrongly. */
+  readonly judge: (stage: Stage) => Promise<readonly string[]>;
+  readonly close: () => Promise<void>;
+}
+
+export const valueAt = (partition: number, offset: number): string => `order-${partition}-${offset}`;
+
+export async function watchOutage(
+  name: string,
+  step: (text: string) => void,
+  monitorOf: (cluster: Cluster) => Monitor,
+): Promise<readonly string[]> {
+  const cluster = new Cluster('brokers', { canKill: true, config: { 'offsets.topic.num.partitions': 3 } });
+  await cluster.start();
+  const { client, brokers: all } = cluster;
+  const admin = client.admin();
+  const assignments = PARTITIONS.map((first) => [...all.slice(first), ...all.slice(0, first)]);
+  await admin.createTopics([{ name: TOPIC, assignments }]);
+  let end = 0;
+  const write = async (): Promise<void> => {
+    const producer = client.producer();
+    for (const last = end + RECORDS_A_STAGE; end < last; end += 1) {
+      for (const partition of PARTITIONS)
+        await producer.send({ topic: TOPIC, partition, value: valueAt(partition, end) });
+    }
+    await producer.close();
+  };
+  await write();
+  const places = PARTITIONS.map((partition) => ({ topic: TOPIC, partition }));
+  await admin.deleteRecords(places.map((place) => ({ ...place, beforeOffset: OLDEST })));
+  await admin.alterGroupOffsets(
+    GROUP,
+    places.map((place) => ({ ...place, offset: COMMITTED })),
+  );
+
+  const monitor = monitorOf(cluster);
+  const problems: string[] = [];
+  const look = async (stage: string, brokers: readonly number[]): Promise<void> => {
+    await cluster.untilInSync(brokers.length);
+    await write();
+    const wrong = await monitor.judge({ brokers, end });
+    problems.push(...wrong.map((problem) => `${name}, ${stage}: ${problem}`));
+    step(`${name}: looked at ${stage}`);
+  };
+  try {
+    await look('all brokers', all);
+    await cluster.killBroker(KILLED);
+    await look(
+      `the cluster without broker ${KILLED}`,
+      all.filter((id) => id !== KILLED),
+    );
+    await cluster.startBroker(KILLED);
+    await look(`the cluster with broker ${KILLED} back`, all);
+  } finally {
+    await monitor.close();
+  }
+  if (problems.length > 0) return [...problems, `${name}: logs are in ${cluster.directory}`];
+  await cluster.close();
+  return [];
+}
