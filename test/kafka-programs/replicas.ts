@@ -24,7 +24,7 @@ const diskOf = (directory: string, id: number, disk: 'a' | 'b'): string => path.
 export async function moveReplicas(step: (text: string) => void): Promise<readonly string[]> {
   const cluster = new Cluster('brokers', {
     canKill: true,
-    config: { 'offsets.topic.num.partitions': 3 },
+    config: { 'offsets.topic.num.partitions': 3, 'auto.leader.rebalance.enable': false },
     configOf: (id, directory) => ({
       'broker.rack': `rack-${id}`,
       'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector',
@@ -87,7 +87,7 @@ async function reassign({ client, directory }: Cluster, run: Run): Promise<void>
     });
     await run(REASSIGN, `--verify ${moves}`, /crates-0 is completed[^]*(completed successfully[^]*){2}Clearing broker/);
   }
-  const sized = /disk-3a"[^\]]*"partition":"crates-0","size":[1-9]/;
+  const sized = /"partition":"crates-0","size":[1-9][^\]]*\],"error":null,"logDir":"[^"]*disk-3a"/;
   await run('LogDirsCommand', `--describe --broker-list 3 --topic-list ${TOPIC}`, sized);
   await run(TOPICS, DESCRIBE, /Configs: min\.insync\.replicas=1\n.*Replicas: 3,2\tIsr: (3,2|2,3)\t/);
 }

@@ -161,7 +161,7 @@ async function alter({ channel, cluster }: AdministrationPorts, changes: readonl
       const resource = { type: typeOf(type), name: type === BROKER && !cluster.hasBrokers ? '' : name };
       const ofShares = type === GROUP ? ops.filter(({ key }) => isShareKey(key)) : [];
       if (ofShares.length > 0) await alterShareSettings(channel, name, { ops: ofShares, validateOnly });
-      const others = ops.filter((op) => !ofShares.includes(op));
+      const others = ops.filter((op) => !ofShares.includes(op) && !clearsDiskThrottle(op));
       if (others.length === 0) return undefined;
       const request = { resources: [{ resource, ops: others }], validateOnly };
       const { results } = await channel.client(v1.AdminServiceDefinition).incrementalAlterConfigs(request);
@@ -172,6 +172,13 @@ async function alter({ channel, cluster }: AdministrationPorts, changes: readonl
   });
   return Promise.all(answers);
 }
+
+/**
+ * kafka-reassign-partitions takes this key back together with the throttles of replication, also where it has not set it.
+ * Brokers do not have it, and would refuse all of the change.
+ */
+const clearsDiskThrottle = ({ key, type }: v1.AlterConfigOp): boolean =>
+  type === AlterConfigOpType.DELETE && key === 'replica.alter.log.dirs.io.max.bytes.per.second';
 
 const [BROKER, GROUP] = [4, 32];
 export const TOPIC = 2;

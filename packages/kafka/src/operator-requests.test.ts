@@ -167,6 +167,14 @@ test('a number that is not set is null, and hours follow from milliseconds', asy
   expect(heard).toMatchObject([{ keys: expect.arrayContaining(['log.retention.ms']) as string[] }]);
 });
 
+test('throttles are cleared as kafka-reassign-partitions does it, with a key that brokers do not have', async () => {
+  answer = { results: [{}] };
+  const names = ['leader.replication.throttled.rate', 'replica.alter.log.dirs.io.max.bytes.per.second'];
+  const configs = names.map((name) => ({ name, configOperation: 1, value: null }));
+  await ask(KEYS.incrementalAlterConfigs, { resources: [{ resourceType: 4, resourceName: '1', configs }] });
+  expect(heard).toMatchObject([{ resources: [{ ops: [{ key: names[0], type: v1.AlterConfigOpType.DELETE }] }] }]);
+});
+
 test('clients that do not know of quotas for changes try again', async () => {
   const message = 'too many changes';
   answer = { throttleTimeMs: 9, results: [{ error: { code: v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED, message } }] };

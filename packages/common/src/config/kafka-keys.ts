@@ -86,7 +86,8 @@ const REMOVED: readonly (readonly [keys: RegExp, why: string])[] = [
     /^(controlled\.shutdown|controller\.quorum|group\.coordinator|share\.coordinator|producer\.id|transaction|unclean\.leader\.election|metadata\.max\.idle)\..*(retries|backoff\.ms|backoff\.max\.ms|linger\.ms|interval\.ms|write\.timeout\.ms)$/,
     'nodes see to this by themselves: remove it',
   ],
-  [/quota\.window\.|^replica\.alter\.log\.dirs\.io\./, 'rates of replication hold in every second: remove it'],
+  [/^replica\.alter\.log\.dirs\.io\./, 'moves between disks are not throttled: remove it'],
+  [/quota\.window\./, 'rates of replication hold in every second: remove it'],
   [
     /^(ssl|sasl|security|authorizer|delegation|principal|super|transaction|transactional|share|group\.(share|streams)|remote|quota|connections?|max\.connections?|telemetry|log\.dir\.failure|server\.max\.startup|socket\.connection|early\.start|max\.request\.partition)\./,
     'there is no such setting here: remove it',
