@@ -31,11 +31,7 @@ function adminScreens({ brokers, end }: Stage): readonly Screen[] {
   const [inSync, replicas] = [`\\[${brokers.map(() => anyBroker).join(', ')}\\]`, '\\[\\d, \\d, \\d\\]'];
   return [
     [[], [[TOPIC, count, 3, brokers.length, 1, 0, `≈${count * (end - OLDEST)}`, `≈${count * lag}`]]],
-    // Internal topics stand above it.
-    [
-      ['Down', 'Down', 'Down', 'd'],
-      PARTITIONS.map((id) => [id, anyBroker, OLDEST, end, end - OLDEST, inSync, replicas]),
-    ],
+    [['d'], PARTITIONS.map((id) => [id, anyBroker, OLDEST, end, end - OLDEST, inSync, replicas])],
     [['l'], [['retention\\.ms', 604_800_000]]],
     [['l'], [[GROUP, '127\\.0\\.0\\.1\\S+', 'empty']]],
     [['l'], PARTITIONS.map((id) => [GROUP, id, COMMITTED, end, lag])],

@@ -1,7 +1,9 @@
 /** What monitors of Kafka are shown: a topic and a group that lags, with all brokers, without one, and with it back. */
 import { Cluster } from './cluster.js';
 
-export const [TOPIC, GROUP] = ['orders', 'billing'];
+/** In a sorted list it stands before the internal ones. */
+export const TOPIC = '1st-orders';
+export const GROUP = 'billing';
 export const PARTITIONS = [0, 1, 2];
 /** In each partition: the first offset that is not deleted, and that of the group. */
 export const [OLDEST, COMMITTED] = [2, 4];
