@@ -274,6 +274,3 @@ export const dynamicBrokerConfig = defineConfig({
 });
 
 export type LogLevelSetting = ValuesOf<typeof loggingKeys>['log.level'];
-
-/** Those values of a broker's configuration that give topics their defaults. */
-export type TopicDefaults = ValuesOf<TopicDefaultKeys>;

@@ -52,10 +52,6 @@ function stemsOf(text: string): string[] {
   return stems;
 }
 
-export function isRotationOf(name: string, live: string): boolean {
-  return logsOf(name).includes(live);
-}
-
 /** The files to read, each from a position on. The live one is last. */
 export function planReading(
   offset: FileOffset | undefined,

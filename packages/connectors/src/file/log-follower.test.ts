@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
 import { Folders } from './folders';
-import { isRotationOf, logsOf } from './generations';
+import { logsOf } from './generations';
 import { LogFollower } from './log-follower';
 import type { FollowOptions } from './log-follower';
 
@@ -112,7 +112,7 @@ test('the logs of a rotated file are those that it can stem from', () => {
   fc.assert(
     fc.property(name, name, (one, log) => {
       for (const other of logsOf(one)) expect(other.length).toBeGreaterThan(0);
-      if (log !== '') expect(isRotationOf(`${log}.1`, log)).toBe(true);
+      if (log !== '') expect(logsOf(`${log}.1`)).toContain(log);
     }),
     { seed: 3, numRuns: 500 },
   );

@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { SourceTaskContext } from '@barnabas/connect';
-import { isRotationOf, planReading } from './generations';
+import { logsOf, planReading } from './generations';
 import { fileSource, fileStreamSource, isShareOf, liveFiles } from './source';
 
 let folder: string;
@@ -67,10 +67,10 @@ test('names of rotated files', () => {
     'a.2026-01-31.log',
     'a-2026-01-31.0.log.gz',
   ]) {
-    expect([name, isRotationOf(name, 'a.log')]).toEqual([name, true]);
+    expect([name, logsOf(name).includes('a.log')]).toEqual([name, true]);
   }
   for (const name of ['a.log', 'a.log.bak', 'b.log.1', 'ab.log', 'a-b.log', 'a.log.tmp', 'a.logs']) {
-    expect([name, isRotationOf(name, 'a.log')]).toEqual([name, false]);
+    expect([name, logsOf(name).includes('a.log')]).toEqual([name, false]);
   }
   expect(liveFiles(['/l/a.log', '/l/a.log.1', '/l/b.log.2.gz', '/l/c-2026-01-31.log', '/m/a.log.1'])).toEqual([
     '/l/a.log',

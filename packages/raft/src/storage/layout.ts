@@ -66,7 +66,6 @@ export function chunkKey(id: number, sequence: number): Buffer {
 }
 
 export const indexOfEntryKey = (key: Buffer): number => readU64(key, 1);
-export const idOfChunkKey = (key: Buffer): number => readU64(key, 1);
 
 export function encodeIdentity({ clusterId, nodeId, directoryId }: Identity): Buffer {
   const json = Buffer.from(JSON.stringify({ formatVersion: FORMAT_VERSION, clusterId, nodeId, directoryId }));

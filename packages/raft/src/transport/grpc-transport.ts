@@ -4,6 +4,7 @@
  * have, and to which cluster they belong. The driver says which nodes to call. Calls of all nodes of this
  * cluster are accepted: the Raft core decides by its configuration which of their messages count.
  */
+import { growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Random, Timer, Timers } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -22,8 +23,7 @@ export interface GrpcTransportOptions {
   readonly logger: Logger;
 }
 
-const FIRST_PAUSE_MS = 50;
-const LONGEST_PAUSE_MS = 1_000;
+const PAUSE = { minMs: 50, maxMs: 1_000 };
 /** The receiver's id in a hello to an address of which only `host:port` is known. */
 const ANY_NODE = -1;
 
@@ -84,7 +84,7 @@ class GrpcTransport implements RaftTransport {
       }
       const dial: Dial = { target, link: undefined, redial: undefined, complaint: undefined };
       this.#dials.set(endpoint, dial);
-      this.#dial(dial, FIRST_PAUSE_MS);
+      this.#dial(dial, 0);
     }
   }
 
@@ -102,7 +102,7 @@ class GrpcTransport implements RaftTransport {
     for (const link of this.#links.values()) link.close();
   }
 
-  #dial(dial: Dial, pauseMs: number): void {
+  #dial(dial: Dial, failures: number): void {
     if (this.#stopped || this.#self === undefined) return;
     const channel = this.options.connector.channel(dial.target.endpoint);
     const stream: Outgoing = channel.client(internal.RaftServiceDefinition).connect();
@@ -129,18 +129,17 @@ class GrpcTransport implements RaftTransport {
         dial.link = undefined;
         this.#detach(link, end);
         if (error !== undefined && error.errorName !== 'NETWORK_EXCEPTION') this.#warn(dial, error);
-        this.#redial(dial, link === undefined ? pauseMs : FIRST_PAUSE_MS);
+        this.#redial(dial, link === undefined ? failures + 1 : 1);
       },
     });
     stream.write({ part: { $case: 'hello', hello: this.#hello(this.#self, dial.target.id ?? ANY_NODE) } });
   }
 
-  #redial(dial: Dial, pauseMs: number): void {
+  #redial(dial: Dial, failures: number): void {
     if (this.#stopped || this.#dials.get(dial.target.endpoint) !== dial) return;
     // Random, so that the nodes of a cluster that came back together do not knock together.
-    const delayMs = Math.ceil(pauseMs * (0.5 + this.options.random.float() / 2));
-    const again = (): void => this.#dial(dial, Math.min(pauseMs * 2, LONGEST_PAUSE_MS));
-    dial.redial = this.options.timers.after(delayMs, again);
+    const delayMs = Math.ceil(growingPauseMs(PAUSE, failures) * (0.5 + this.options.random.float() / 2));
+    dial.redial = this.options.timers.after(delayMs, () => this.#dial(dial, failures));
   }
 
   #accept(stream: Incoming): void {

@@ -2,26 +2,13 @@
  * Records of an Avro schema and values of a program. A value of a union is what it is, without the name of its type, which
  * may be given to choose one: {"string": "x"}. Decimals are texts, longs beyond 2^53 bigints.
  */
-import { Type, types } from 'avsc';
+import { Type } from 'avsc';
 import { bytesOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';
 import type { ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { parseAvro } from './avro-model.js';
 import type { AvroType } from './avro-model.js';
-
-/** avsc's own long loses digits above 2^53. */
-const longType = types.LongType.__with({
-  fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
-  toBuffer: (value: bigint) => {
-    const bytes = Buffer.alloc(8);
-    bytes.writeBigInt64LE(value);
-    return bytes;
-  },
-  fromJSON: BigInt,
-  toJSON: Number,
-  isValid: (value: unknown) => typeof value === 'bigint',
-  compare: (one: bigint, other: bigint) => (one === other ? 0 : one < other ? -1 : 1),
-});
+import { exactLongs } from './exact-longs.js';
 
 export function avroCodec(source: SchemaSource): ValueCodec {
   const registry = {};
@@ -29,7 +16,7 @@ export function avroCodec(source: SchemaSource): ValueCodec {
     Type.forSchema(JSON.parse(text) as Parameters<typeof Type.forSchema>[0], {
       registry,
       wrapUnions: true,
-      typeHook: (inner) => (isLong(inner) ? longType : undefined),
+      typeHook: exactLongs,
     });
   const parsed = source.references.map(({ text }, at) => {
     const before = source.references.slice(0, at);
@@ -43,8 +30,6 @@ export function avroCodec(source: SchemaSource): ValueCodec {
     decode: (bytes, { hasDates = false } = {}) => fromAvro(type, own.fromBuffer(bytes), hasDates),
   };
 }
-
-const isLong = (schema: unknown): boolean => schema === 'long' || (isFields(schema) && schema['type'] === 'long');
 
 /** Throws an Error for what the type does not hold. */
 function toAvro(type: AvroType, value: unknown, path: string): unknown {

@@ -91,5 +91,4 @@ const COLLECTED: readonly CollectedAggregate[] = [
 const ALIASES: Readonly<Record<string, string>> = { VARIANCE: 'VAR_SAMP', STDDEV: 'STDDEV_SAMP' };
 const BY_NAME = new Map(COLLECTED.map((one) => [one.name, one]));
 
-export const COLLECTED_AGGREGATES = COLLECTED;
 export const collectedAggregate = (name: string): CollectedAggregate | undefined => BY_NAME.get(ALIASES[name] ?? name);

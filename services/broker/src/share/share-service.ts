@@ -8,8 +8,9 @@ import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
 import { InvariantError } from '@barnabas/common';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';
+import { errorOf } from '../coordinator/error-of.js';
 import { FORGET, topicIdOf } from './core/index.js';
 import type { GroupState, ShareGroup, SharePartition, ShareSettings } from './core/index.js';
 import type { ShareCoordinator } from './share-coordinator.js';
@@ -77,11 +78,6 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       }),
     }),
   };
-}
-
-function errorOf(error: unknown): v1.Error {
-  if (error instanceof InvariantError) throw error;
-  return errorToProto(toBarnabasError(error));
 }
 
 async function refusal(run: () => Promise<void>): Promise<v1.Error | undefined> {

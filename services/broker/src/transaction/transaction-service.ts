@@ -7,11 +7,12 @@
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
-import { BarnabasError, errorToProto, internal, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import type { ErrorMessage } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { TransactHandlers } from '@barnabas/subscribe';
+import { errorOf } from '../coordinator/error-of.js';
 import { fromGroupTopicPartitions } from '../group/core/index.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
@@ -104,11 +105,6 @@ async function refusable<T extends object>(
   } catch (error) {
     return { ...refused, error: errorOf(error) };
   }
-}
-
-function errorOf(error: unknown): ErrorMessage {
-  if (error instanceof InvariantError) throw error;
-  return errorToProto(toBarnabasError(error));
 }
 
 async function init(

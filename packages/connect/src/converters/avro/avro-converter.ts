@@ -3,7 +3,8 @@
  * names; then records are Avro's plain binary form.
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
-import { Type, types } from 'avsc';
+import { Type } from 'avsc';
+import { exactLongs } from '@barnabas/schemas/exact-longs';
 import type { ConnectorConfig, Schema } from '../../api.js';
 import { ConfigReader } from '../../config/keys.js';
 import { schemaOf } from '../../data/schema.js';
@@ -16,20 +17,6 @@ import { CodecFactory } from './avro-codec.js';
 import type { Codec } from './avro-codec.js';
 import { toAvroSchema } from './avro-schema.js';
 import type { AvroSchema } from './avro-schema.js';
-
-/** avsc's own long loses digits above 2^53. */
-const longType = types.LongType.__with({
-  fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
-  toBuffer: (value: bigint) => {
-    const bytes = Buffer.alloc(8);
-    bytes.writeBigInt64LE(value);
-    return bytes;
-  },
-  fromJSON: BigInt,
-  toJSON: Number,
-  isValid: (value: unknown) => typeof value === 'bigint',
-  compare: (one: bigint, other: bigint) => (one === other ? 0 : one < other ? -1 : 1),
-});
 
 interface Form {
   readonly type: Type;
@@ -85,7 +72,7 @@ export class AvroConverter implements Converter {
       Type.forSchema(schema as Parameters<typeof Type.forSchema>[0], {
         registry,
         wrapUnions: true,
-        typeHook: (inner) => (isLong(inner) ? longType : undefined),
+        typeHook: exactLongs,
       });
     for (const reference of references) {
       const schema = toJson(reference.text);
@@ -98,9 +85,6 @@ export class AvroConverter implements Converter {
     return form;
   }
 }
-
-const isLong = (schema: unknown): boolean =>
-  schema === 'long' || (typeof schema === 'object' && schema !== null && 'type' in schema && schema.type === 'long');
 
 /** A schema that is a name may stand without quotes. */
 function toJson(text: string): AvroSchema {

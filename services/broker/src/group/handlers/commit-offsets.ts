@@ -12,7 +12,7 @@ import { checkGroupId, refusalOf } from '../core/index.js';
 import type { CommitRequest, OffsetToCommit } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { completed, identified } from '../group-partitions.js';
-import { errorOf } from './errors.js';
+import { errorOf } from '../../coordinator/error-of.js';
 import { checkPartitionCount } from './limits.js';
 
 const NOBODY_EPOCH = -1;

@@ -11,7 +11,7 @@ import { checkGroupId, refusalOf } from '../core/index.js';
 import type { TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { completed, identified } from '../group-partitions.js';
-import { errorOf } from './errors.js';
+import { errorOf } from '../../coordinator/error-of.js';
 import { checkPartitionCount } from './limits.js';
 
 export async function deleteOffsets(

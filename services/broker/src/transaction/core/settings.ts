@@ -7,9 +7,3 @@ export interface TransactionSettings {
   /** transactional.id.expiration.ms: how long an id without transactions is remembered. */
   readonly idExpirationMs: number;
 }
-
-export const DEFAULT_TRANSACTION_SETTINGS: TransactionSettings = Object.freeze({
-  maxTimeoutMs: 900_000,
-  mayPrepare: false,
-  idExpirationMs: 604_800_000,
-});

@@ -1,4 +1,4 @@
-/** What of a group call travels in its answer: every typed error. A broken invariant is no answer. */
+/** What of a call to a coordinator travels in its answer: every typed error. A broken invariant is no answer. */
 import { InvariantError } from '@barnabas/common';
 import { errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { ErrorMessage } from '@barnabas/protocol';
