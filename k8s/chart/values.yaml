@@ -190,7 +190,7 @@ gateway:
   keda: { caSecret: "" }
 
 # Gateways for clients of Apache Kafka that cannot reach brokers, at RELEASE-kafka:9092 (docs/kafka-clients.md); others are
-# better off with broker.kafka. TLS, certificates and passwords are those of tls and auth.
+# better off with broker.kafka. Clients see each replica as a broker. TLS, certificates and passwords are those of tls and auth.
 kafka:
   enabled: false
   replicas: 2
@@ -203,7 +203,8 @@ kafka:
   nodeSelector: {}
   tolerations: []
   spread: { host: ScheduleAnyway, zone: ScheduleAnyway }
-  # A load balancer for each. All clients then use these addresses, those in Kubernetes too.
+  # A load balancer for each. All clients then use these addresses, those in Kubernetes too: the share of a new replica
+  # waits until its name resolves.
   external:
     enabled: false
     domain: ""         # gateways are RELEASE-kafka-N.DOMAIN

@@ -62,6 +62,11 @@ export class Cluster {
     return this.#schemas;
   }
 
+  /** controller.quorum.voters */
+  get voters(): string {
+    return String(this.#quorum['controller.quorum.voters']);
+  }
+
   get directory(): string {
     return this.#nodes.root;
   }

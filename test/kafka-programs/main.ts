@@ -12,6 +12,7 @@ import { exportMetrics } from './exporter.js';
 import { installPrograms } from './java.js';
 import { killBrokers } from './kills.js';
 import type { KillOptions } from './kills.js';
+import { loseGateway } from './lost-gateway.js';
 import { joinTogether } from './members.js';
 import { workTogether } from './queues.js';
 import { moveReplicas } from './replicas.js';
@@ -40,6 +41,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   restarts: restartMembers,
   transfers: transferOn,
   rewinds: rewindOffsets,
+  'lost-gateway': loseGateway,
   queues: workTogether,
   'mirror-maker': copyTopics,
   tools: useTools,

@@ -1,6 +1,6 @@
 {{/*
-Gateways for clients of Apache Kafka. Such a client stays with one gateway, which must therefore have an address of its
-own: they are a StatefulSet, apart from the gateways that share one.
+Gateways for clients of Apache Kafka. Such a client takes them for brokers and goes to each, so each has an address of its
+own: they are a StatefulSet, apart from the gateways that share one. Their numbered names make them one kafka.gateway.set.
 */}}
 {{- define "barnabas.kafkaEnv" -}}
 {{- $external := .root.Values.kafka.external -}}
@@ -40,6 +40,8 @@ spec:
   {{- end }}
   # Headless: the name is that of all gateways, and each has its own below it.
   clusterIP: None
+  # Gateways name each other to clients before Kubernetes has found them ready, and while they drain.
+  publishNotReadyAddresses: true
   selector:
     {{- $selector | nindent 4 }}
   ports:
@@ -67,6 +69,7 @@ spec:
   {{- end }}
   type: LoadBalancer
   externalTrafficPolicy: Local
+  publishNotReadyAddresses: true
   selector:
     {{- $selector | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $i }}

@@ -1,4 +1,4 @@
-/** The cluster as Kafka's clients see it. A node that stands for all brokers has the disks of all. */
+/** The cluster as Kafka's clients see it. Gateways share out the disks of all brokers. */
 import { v1 } from '@barnabas/protocol';
 import { allowedOnCluster } from './allowed-operations.js';
 import { DONE, told } from './answering.js';
@@ -22,7 +22,7 @@ export const describeCluster: Answer<typeof KEYS.describeCluster> = async (ports
     return { brokerId, host, port, rack: rack === '' ? null : rack, isFenced: others.includes(node) };
   });
   const clusterAuthorizedOperations = asked.includeClusterAuthorizedOperations ? allowedOnCluster(ports) : undefined;
-  return { clusterId: found.clusterId, controllerId: cluster.own.id, brokers, clusterAuthorizedOperations };
+  return { clusterId: found.clusterId, controllerId: cluster.controllerId, brokers, clusterAuthorizedOperations };
 };
 
 const NO_CONTROLLERS = {
@@ -46,21 +46,25 @@ export const describeLogDirs: Answer<typeof KEYS.describeLogDirs> = async ({ cha
   const request = { brokerIds: hasBrokers ? [own.id] : [], topics: asked === null ? [] : [...asked.keys()] };
   const found = await channel.client(v1.AdminServiceDefinition).describeLogDirs(request).catch(numbered);
   if ('code' in found) return { errorCode: found.code };
-  const results = found.brokers.map(({ brokerId, logDirs, error }) => {
-    const logDir = `broker ${brokerId}`;
-    if (error !== undefined) return [{ errorCode: error.code, logDir }];
-    return logDirs.map(({ path, replicas, totalBytes, usableBytes, isCordoned }) => ({
-      logDir: hasBrokers ? path : `${logDir}: ${path}`,
-      totalBytes,
-      usableBytes,
-      isCordoned,
-      topics: gathered(replicas.filter(isWanted)).map(({ topic: name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partition: partitionIndex, sizeBytes: partitionSize, isFuture: isFutureKey }) => {
-          return { partitionIndex, partitionSize, isFutureKey };
-        }),
-      })),
-    }));
-  });
+  const results = found.brokers
+    .filter(({ brokerId }) => cluster.tellsOfDisks(brokerId))
+    .map(({ brokerId, logDirs, error }) => {
+      const logDir = `broker ${brokerId}`;
+      if (error !== undefined) return [{ errorCode: error.code, logDir }];
+      return logDirs.map(({ path, replicas, totalBytes, usableBytes, isCordoned }) => ({
+        logDir: hasBrokers ? path : `${logDir}: ${path}`,
+        totalBytes,
+        usableBytes,
+        isCordoned,
+        topics: gathered(replicas.filter(isWanted)).map(({ topic: name, partitions }) => ({
+          name,
+          partitions: partitions.map(
+            ({ partition: partitionIndex, sizeBytes: partitionSize, isFuture: isFutureKey }) => {
+              return { partitionIndex, partitionSize, isFutureKey };
+            },
+          ),
+        })),
+      }));
+    });
   return { results: results.flat() };
 };

@@ -199,7 +199,8 @@ export async function settingsOf(
   readonly settings: readonly Setting[];
 }> {
   try {
-    const isOne = !cluster.hasBrokers && type === BROKER && name === String(cluster.own.id);
+    const isOne =
+      !cluster.hasBrokers && type === BROKER && [cluster.own, ...cluster.nodes].some(({ id }) => name === String(id));
     const resource = { type: typeOf(type), name: isOne ? await anyBroker(channel) : name };
     const isWanted = ({ key }: Pick<Setting, 'key'>): boolean => !keys?.length || keys.includes(key);
     const request = {

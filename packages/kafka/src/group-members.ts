@@ -164,13 +164,6 @@ export class GroupMembers {
     return member;
   }
 
-  /** The member that has a partition, for clients that do not say who they are. */
-  ownerOf(groupId: string, topic: string, partition: number): GroupMember | undefined {
-    const has = ({ applied }: GroupMember): boolean =>
-      applied.partitions.some((one) => one.topic === topic && one.partition === partition);
-    return [...this.#members.values()].find((member) => member.groupId === groupId && has(member));
-  }
-
   /** The first heartbeat of a member: a static one takes the place of the one with its instance id. */
   async #begin(
     groups: Groups,

@@ -16,6 +16,8 @@ import { GroupOffsets } from './offsets.js';
 import { featuresOf, TRANSACTIONS } from './quorum-requests.js';
 import { isFlexible, readRequest, writeResponse } from './messages/codec.js';
 import { KEYS } from './messages/table.js';
+import { MovedProducers } from './moved-producers.js';
+import type { SeenSequences } from './moved-producers.js';
 import { refuseMessages, WITH_BATCHES } from './old-messages.js';
 import { Producing } from './producing.js';
 import type { SeenCluster } from './seen-cluster.js';
@@ -28,6 +30,7 @@ export interface KafkaConnectionParts extends AuthenticationParts {
   readonly members: GroupMembers;
   readonly shareMembers: ShareMembers;
   readonly transactions: KafkaTransactions;
+  readonly sequences: SeenSequences;
   readonly open: OpenReaders;
   readonly clock: Clock;
   readonly cluster: SeenCluster;
@@ -40,6 +43,7 @@ interface Session {
   readonly admitted: KafkaAdmitted;
   readonly channel: Channel;
   readonly producing: Producing;
+  readonly moved: MovedProducers;
   readonly fetching: Fetching;
   readonly offsets: GroupOffsets;
   readonly shares: ShareSessions;
@@ -143,7 +147,8 @@ export class KafkaConnection {
     switch (header.key) {
       case KEYS.produce: {
         if (header.version < WITH_BATCHES) return refuseMessages(header.version, reader, writer);
-        const answer = await producing.produce(header.version, readRequest(KEYS.produce, header.version, reader));
+        const request = readRequest(KEYS.produce, version, reader);
+        const answer = await session.moved.produce(version, request, () => producing.produce(version, request));
         return answer && writeResponse(KEYS.produce, header.version, writer, answer);
       }
       case KEYS.fetch: {
@@ -166,6 +171,9 @@ export class KafkaConnection {
       () => channel.client(v1.LogServiceDefinition),
     );
     const producing = new Producing({ ...this.parts, channel, ownChannel });
+    const moved = new MovedProducers(this.parts.sequences, admitted.principal, () =>
+      channel.client(v1.TransactionServiceDefinition),
+    );
     const fetching = new Fetching({ ...this.parts, channel, ownChannel });
     const shares = new ShareSessions({
       ...this.parts,
@@ -174,7 +182,7 @@ export class KafkaConnection {
       members: this.parts.shareMembers,
       topicName: (topicId) => this.parts.cluster.metadata.topicName(topicId),
     });
-    this.#session = { admitted, channel, producing, fetching, offsets, shares };
+    this.#session = { admitted, channel, producing, moved, fetching, offsets, shares };
     return this.#session;
   }
 

@@ -14,6 +14,7 @@ import type { LocalServer, PortAccess } from '@barnabas/metadata/service';
 import { Frames, writeFrame } from './frames.js';
 import { GroupMembers } from './group-members.js';
 import { KafkaConnection } from './kafka-connection.js';
+import { SeenSequences } from './moved-producers.js';
 import { ShareMembers } from './share-members.js';
 import type { SharePace } from './share-members.js';
 import { SeenCluster } from './seen-cluster.js';
@@ -59,6 +60,7 @@ export class KafkaListener {
   readonly #members: GroupMembers;
   readonly #shareMembers: ShareMembers;
   readonly #transactions = new KafkaTransactions();
+  readonly #sequences = new SeenSequences();
   readonly #open = { count: 0, sessions: 0 };
   readonly #served = new Map<Socket, KafkaConnection>();
   #connections = 0;
@@ -141,7 +143,7 @@ export class KafkaListener {
     const { clock, timers, logger } = environment;
     const { address } = peer;
     const members = { members: this.#members, shareMembers: this.#shareMembers };
-    const shared = { ...members, transactions: this.#transactions, open: this.#open };
+    const shared = { ...members, transactions: this.#transactions, sequences: this.#sequences, open: this.#open };
     const connection = new KafkaConnection({
       localServer,
       ownServer,

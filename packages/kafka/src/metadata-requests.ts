@@ -1,5 +1,5 @@
 /** Where everything is: topics with their leaders, and the coordinators of groups and transactions. */
-import { BarnabasError, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
+import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { allowedOnCluster, allowedOnTopic } from './allowed-operations.js';
 import { DONE, told } from './answering.js';
 import type { Answer } from './answering.js';
@@ -30,7 +30,7 @@ export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
     isInternal,
     topicAuthorizedOperations:
       asked.includeTopicAuthorizedOperations && error === undefined ? allowedOnTopic(ports, name) : undefined,
-    partitions: partitions.map((partition) => partitionOf(partition, cluster, serving)),
+    partitions: partitions.map((partition) => partitionOf(name, partition, cluster, serving)),
   }));
   const ids = new Set(found.topics.map(({ topicId }) => topicId));
   const unknown = topics?.filter(({ topicId }) => topicId !== '' && !ids.has(topicId)) ?? [];
@@ -38,7 +38,7 @@ export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
   return {
     brokers: brokersOf(cluster),
     clusterId: found.clusterId,
-    controllerId: cluster.own.id,
+    controllerId: cluster.controllerId,
     clusterAuthorizedOperations: asked.includeClusterAuthorizedOperations ? allowedOnCluster(ports) : undefined,
     topics: version < WITHOUT_NAMES ? known : [...known, ...missing],
   };
@@ -51,18 +51,19 @@ function refused(
   topics: Requests[typeof KEYS.metadata]['topics'],
 ) {
   const named = (topics ?? []).map(({ name, topicId }) => ({ errorCode, name, topicId }));
-  return { errorCode, topics: named, brokers: brokersOf(cluster), controllerId: cluster.own.id };
+  return { errorCode, topics: named, brokers: brokersOf(cluster), controllerId: cluster.controllerId };
 }
 
 const brokersOf = ({ nodes }: SeenCluster) =>
   nodes.map(({ id: nodeId, host, port, rack }) => ({ nodeId, host, port, rack: rack === '' ? null : rack }));
 
 function partitionOf(
+  topic: string,
   { partition: partitionIndex, leader, leaderEpoch, replicas, isr }: v1.Partition,
   cluster: SeenCluster,
   serving: ReadonlySet<number>,
 ) {
-  const leaderId = cluster.nodeOf(leader)?.id ?? -1;
+  const leaderId = cluster.leaderOf(topic, partitionIndex, leader)?.id ?? -1;
   const errorCode = leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0;
   if (!cluster.hasBrokers) {
     const nodes = leaderId < 0 ? [] : [leaderId];
@@ -111,8 +112,10 @@ async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: nu
   if (type !== GROUPS && type !== TRANSACTIONS) {
     throw new BarnabasError('INVALID_REQUEST', 'the state of share groups is read and written by brokers alone');
   }
-  // One node stands for all, and passes on what coordinators say.
-  if (!cluster.hasBrokers) return cluster.own;
+  // Gateways pass on what coordinators say.
+  if (!cluster.hasBrokers) {
+    return placed(cluster.coordinatorOf(type === GROUPS ? CONSUMER_OFFSETS_TOPIC : TRANSACTION_STATE_TOPIC, key));
+  }
   if (type === GROUPS) {
     const { coordinators } = await channel.client(v1.GroupServiceDefinition).findCoordinator({ groupIds: [key] });
     const [{ error, brokerId } = { error: undefined, brokerId: -1 }] = coordinators;

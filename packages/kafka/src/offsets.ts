@@ -49,7 +49,9 @@ export class GroupOffsets {
     const offsets = placed.map(({ offset, leaderEpoch, metadata, ...place }) =>
       v1.OffsetToCommit.create({ partition: place, offset, leaderEpoch, metadata, replaces: true }),
     );
-    const request = v1.CommitOffsetsRequest.create({ groupId, ...member, offsets, transaction });
+    // Older producers name no member, and Kafka asks them for none.
+    const forAnyMember = (member === undefined && transaction !== undefined) || undefined;
+    const request = v1.CommitOffsetsRequest.create({ groupId, ...member, offsets, transaction, forAnyMember });
     const { results, error } = await this.groups().commitOffsets(request);
     const told = member === undefined || member.incarnation > 0 ? toClassic : (code: number) => code;
     if (error !== undefined) throw errorFromProto({ ...error, code: told(error.code) });

@@ -133,7 +133,7 @@ export const describeTopicPartitions: Answer<typeof KEYS.describeTopicPartitions
         errorCode: leader < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0,
         partitionIndex,
         leaderEpoch,
-        leaderId: cluster.nodeOf(leader)?.id ?? -1,
+        leaderId: cluster.leaderOf(name, partitionIndex, leader)?.id ?? -1,
         replicaNodes: replicas,
         isrNodes: isr,
         // Clients take no null for either.

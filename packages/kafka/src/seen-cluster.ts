@@ -1,12 +1,14 @@
 /**
  * The cluster as clients of Apache Kafka see it. Where brokers have ports for them, these are the brokers of the cluster, and
- * each partition and group is at its own. Elsewhere one node stands for all brokers.
+ * each partition and group is at its own. Elsewhere gateways stand for the brokers, and share out partitions and groups
+ * among themselves (gateway-nodes.ts).
  *
  * A node with such a port takes every request, and passes on what it does not have itself. So what is at a broker without such
  * a port is read and written over another, which all of them name.
  */
 import type { Address } from '@barnabas/common/config';
 import { BarnabasError, coordinatorPartition } from '@barnabas/protocol';
+import { chosenFor } from './rendezvous.js';
 
 export interface KafkaNode extends Address {
   readonly id: number;
@@ -30,6 +32,15 @@ export interface KafkaMetadata {
   readonly partitionsOf: (topic: string) => number;
   /** Absent: this node has no broker, and stands for all of them. */
   readonly brokers?: KafkaBrokers | undefined;
+  /** Of a node without a broker. Absent or undefined: it knows no other gateway. */
+  readonly gateways?: (() => KafkaGateways | undefined) | undefined;
+}
+
+/** Gateways that appear as the brokers of one cluster. */
+export interface KafkaGateways {
+  readonly own: KafkaNode;
+  /** Those that clients are to use, by id: one at least, and not this one while it leaves. */
+  readonly all: readonly KafkaNode[];
 }
 
 /** Brokers with ports for Kafka's clients. */
@@ -47,7 +58,7 @@ export interface KafkaBrokers {
 export const unknownId = (topicId: string): BarnabasError =>
   new BarnabasError('UNKNOWN_TOPIC_ID', `there is no topic with the id ${topicId}: it was deleted, perhaps made anew`);
 
-/** The node that stands for all. */
+/** Of a gateway that knows no other. */
 const NODE_ID = 1;
 const NONE: readonly KafkaNode[] = [];
 
@@ -68,10 +79,18 @@ export class SeenCluster {
   get own(): KafkaNode {
     const { host, port } = this.here;
     const { id, rack } = this.metadata.brokers?.own ?? { id: NODE_ID, rack: '' };
-    return { id, host, port, rack };
+    return this.metadata.gateways?.()?.own ?? { id, host, port, rack };
+  }
+
+  /** Where clients send what Kafka's controller does. */
+  get controllerId(): number {
+    const { nodes, own } = this;
+    return (nodes.find(({ id }) => id === own.id) ?? nodes[0] ?? own).id;
   }
 
   get nodes(): readonly KafkaNode[] {
+    const gateways = this.metadata.gateways?.();
+    if (gateways !== undefined) return gateways.all;
     const all = this.metadata.brokers?.all() ?? NONE;
     if (this.#known?.all !== all) {
       const { own } = this;
@@ -88,6 +107,11 @@ export class SeenCluster {
     return nodes.find(({ id }) => id === brokerId) ?? nodes[brokerId % nodes.length] ?? own;
   }
 
+  /** Where clients find a partition that this broker leads; undefined: there is no leader. */
+  leaderOf(topic: string, partition: number, brokerId: number): KafkaNode | undefined {
+    return this.hasBrokers || brokerId < 0 ? this.nodeOf(brokerId) : chosenFor(`${topic}/${partition}`, this.nodes);
+  }
+
   /** Clients reach the partition's leader themselves, so that this broker answers for nothing but its own replicas. */
   isDirect(topic: string, partition: number): boolean {
     const { brokers, leaderOf } = this.metadata;
@@ -102,7 +126,7 @@ export class SeenCluster {
    */
   coordinatorOf(topic: string, id: string): KafkaNode | undefined {
     const { brokers, partitionsOf, leaderOf } = this.metadata;
-    if (brokers === undefined) return this.own;
+    if (brokers === undefined) return chosenFor(id, this.nodes);
     const count = partitionsOf(topic);
     return count === 0 ? undefined : this.nodeOf(leaderOf(topic, coordinatorPartition(id, count))?.id ?? -1);
   }
@@ -113,10 +137,21 @@ export class SeenCluster {
    */
   tellsOf(topic: string, id: string): boolean {
     const { brokers, partitionsOf, leaderOf } = this.metadata;
-    if (brokers === undefined) return true;
+    if (brokers === undefined) return this.#isChosenFor(id);
     const count = partitionsOf(topic);
     const leader = count === 0 ? undefined : leaderOf(topic, coordinatorPartition(id, count))?.id;
     return (this.nodeOf(leader ?? -1) ?? this.nodes[0])?.id === brokers.own.id;
+  }
+
+  /** The same for the disks of a broker. */
+  tellsOfDisks(brokerId: number): boolean {
+    return this.hasBrokers ? brokerId === this.own.id : this.#isChosenFor(`${brokerId}`);
+  }
+
+  /** A client that asks a gateway which leaves still counts it among the brokers. */
+  #isChosenFor(name: string): boolean {
+    const { nodes, own } = this;
+    return chosenFor(name, [...nodes, own])?.id === own.id;
   }
 
   /** For a client that has asked the wrong broker (KIP-951); undefined: nothing better is known here. */

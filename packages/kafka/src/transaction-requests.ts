@@ -114,10 +114,8 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
   const failure = await coded(async () => {
     const { transactions, members, offsets } = ports;
     const { producerId, epoch } = transactions.get(transactionalId, request.producerId, request.producerEpoch);
-    const [first] = all;
-    const owner = memberId === '' && first ? members.ownerOf(groupId, first.topic, first.partition) : undefined;
     const asked = { groupId, memberId, generation, instanceId: request.groupInstanceId ?? '' };
-    const member = committerOf(members, { ...asked, ...owner });
+    const member = committerOf(members, asked);
     // What is wrong with the transaction is said of all offsets together, or of each.
     const commit = async (id: number, producerEpoch: number): Promise<boolean> => {
       const transaction = { transactionalId, producerId: id, producerEpoch };

@@ -158,7 +158,9 @@ export class KafkaTransactions {
       throw new BarnabasError('PRODUCER_FENCED', 'the producer has connected again');
     producer.connection = connection;
     const { producerId, epoch: producerEpoch } = producer;
-    const first = producer.firsts.get(place) ?? (producer.countsFromZero ? 0 : baseSequence);
+    // In its first transaction every client counts from 0, through whichever node that batch has gone.
+    const first =
+      producer.firsts.get(place) ?? (producer.countsFromZero || producerEpoch === clientEpoch ? 0 : baseSequence);
     producer.firsts.set(place, first);
     const stamped = Buffer.from(batch);
     const sequence = (baseSequence - first + SEQUENCES) % SEQUENCES;

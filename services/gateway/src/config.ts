@@ -37,11 +37,15 @@ export const gatewayConfig = defineConfig(
     'http.port': key(port(), { default: 7680, doc: 'The port on which the gateway serves HTTP.' }),
     'kafka.listener': key(namedAddress(), {
       default: null,
-      doc: 'Where a gateway or broker serves clients of Apache Kafka. Those of a broker find the other brokers there, and go to the leaders of partitions themselves; a gateway stands for all brokers. SASL_SSL://host:port, SSL:// and SASL_PLAINTEXT:// speak that protocol, and any other NAME://host:port what listener.security.protocol.map says, with the settings of listeners of that name. host:port alone has no TLS, and takes the logins of the first of gateway.listeners (at a broker alone: of listeners) that asks for some; if none does, it admits every client, or none where they require certificates. Not set: nowhere.',
+      doc: 'Where a gateway or broker serves clients of Apache Kafka. Those of a broker find the other brokers there, and go to the leaders of partitions themselves; those of a gateway see the gateways of its kafka.gateway.set as brokers. SASL_SSL://host:port, SSL:// and SASL_PLAINTEXT:// speak that protocol, and any other NAME://host:port what listener.security.protocol.map says, with the settings of listeners of that name. host:port alone has no TLS, and takes the logins of the first of gateway.listeners (at a broker alone: of listeners) that asks for some; if none does, it admits every client, or none where they require certificates. Not set: nowhere.',
     }),
     'kafka.advertised.listener': key(address(), {
       default: null,
       doc: 'Where such clients reach this very node, and no other. Not set: at kafka.listener, or under the name of the machine where that is every interface.',
+    }),
+    'kafka.gateway.set': key(string({ minLength: 1 }), {
+      default: null,
+      doc: 'Gateways with the same name here, and the same TLS and login mechanisms at kafka.listener, appear to Kafka’s clients as the brokers of one cluster: each client must reach all of them. none: this gateway appears alone. Not set: gateways are one set if their listeners have the same name, and their advertised hosts differ at most in the numbers before the first dot (gateway-1.example.com, gateway-2.example.com) or in the last part of an IP address; loopback counts within one machine, and a gateway on every interface without kafka.advertised.listener appears alone.',
     }),
     'group.share.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 5_000,

@@ -38,6 +38,8 @@ import {
   TransactService,
 } from '@barnabas/subscribe';
 import { NodeRouting, ReadBuffers } from '@barnabas/subscribe/cluster';
+import { GatewaySet } from './cluster/gateway-set.js';
+import type { SetMember } from './cluster/gateway-set.js';
 import type { GatewayConfig } from './config.js';
 import { groupRequests } from './group/group-requests.js';
 import { GatewayLogService } from './log-service.js';
@@ -87,6 +89,8 @@ export interface Gateway extends Role {
   readonly hasPages?: boolean;
   /** Ports of edges that serve there. */
   readonly edgePorts: readonly EdgePort[];
+  /** For a port whose clients are told of other gateways. Its owner joins, leaves and closes the set. */
+  setOf(member: SetMember): GatewaySet;
 }
 
 export function createGateway(options: GatewayOptions): Gateway {
@@ -99,6 +103,7 @@ class GatewayRole implements Gateway {
   readonly #options: GatewayOptions;
   readonly #environment: Environment;
   readonly #failure: Deferred<never> = deferred<never>();
+  readonly #controller: ControllerClient;
   readonly #follower: MetadataFollower;
   readonly #metadataService: MetadataService;
   readonly #routing: NodeRouting;
@@ -128,6 +133,7 @@ class GatewayRole implements Gateway {
     this.#failure.promise.catch(() => {});
 
     const controller = new ControllerClient({ connector: toControllers, controllers, clock, timers, random, logger });
+    this.#controller = controller;
     this.#follower = new MetadataFollower({
       connector: toControllers,
       controllers,
@@ -266,6 +272,10 @@ class GatewayRole implements Gateway {
 
   get edgePorts(): readonly EdgePort[] {
     return this.#edges.flatMap(({ port }) => port ?? []);
+  }
+
+  setOf(member: SetMember): GatewaySet {
+    return new GatewaySet(member, this.#controller, this.#environment);
   }
 
   async start(_bound: BoundAddress): Promise<void> {

@@ -1,4 +1,5 @@
 /** The gateway: the entry point for clients in any language. See gateway.ts. */
+export type { GatewaySet, SetMember } from './cluster/gateway-set.js';
 export { gatewayConfig } from './config.js';
 export type { GatewayConfig } from './config.js';
 export type { CallerAccess, CallerAccess as ConsoleAccess } from '@barnabas/metadata/service';

@@ -2567,7 +2567,11 @@ type CommitOffsetsRequest struct {
 	Offsets []*OffsetToCommit `protobuf:"bytes,6,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	// Commit them with this transaction: they count when it is committed, and are forgotten when it is aborted. Until
 	// then members that ask for them hear UNSTABLE_OFFSET_COMMIT. Absent: now.
-	Transaction   *OffsetTransaction `protobuf:"bytes,7,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	Transaction *OffsetTransaction `protobuf:"bytes,7,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	// With `transaction` and without a member id: the offsets are taken although the group has members, for a producer
+	// that does not know for which of them it commits. Only its transactional id then fences an earlier owner of the
+	// partitions. Absent: UNKNOWN_MEMBER_ID while the group has members.
+	ForAnyMember  *bool `protobuf:"varint,8,opt,name=for_any_member,json=forAnyMember,proto3,oneof" json:"for_any_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2649,6 +2653,13 @@ func (x *CommitOffsetsRequest) GetTransaction() *OffsetTransaction {
 		return x.Transaction
 	}
 	return nil
+}
+
+func (x *CommitOffsetsRequest) GetForAnyMember() bool {
+	if x != nil && x.ForAnyMember != nil {
+		return *x.ForAnyMember
+	}
+	return false
 }
 
 // The transaction of a producer.
@@ -5125,7 +5136,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\x05R\aversion\x12;\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\x1b.barnabas.v1.GroupPartitionR\n" +
-	"partitions\"\xc3\x02\n" +
+	"partitions\"\x81\x03\n" +
 	"\x14CommitOffsetsRequest\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12&\n" +
@@ -5134,8 +5145,10 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\vinstance_id\x18\x05 \x01(\tR\n" +
 	"instanceId\x125\n" +
 	"\aoffsets\x18\x06 \x03(\v2\x1b.barnabas.v1.OffsetToCommitR\aoffsets\x12@\n" +
-	"\vtransaction\x18\a \x01(\v2\x1e.barnabas.v1.OffsetTransactionR\vtransactionB\x0f\n" +
-	"\r_member_epoch\"\x86\x01\n" +
+	"\vtransaction\x18\a \x01(\v2\x1e.barnabas.v1.OffsetTransactionR\vtransaction\x12)\n" +
+	"\x0efor_any_member\x18\b \x01(\bH\x01R\fforAnyMember\x88\x01\x01B\x0f\n" +
+	"\r_member_epochB\x11\n" +
+	"\x0f_for_any_member\"\x86\x01\n" +
 	"\x11OffsetTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +

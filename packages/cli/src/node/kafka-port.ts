@@ -3,20 +3,23 @@
  *
  * A gateway's services answer them, since they serve all of the cluster. A broker without a gateway beside it gets one that
  * opens no other port. What the broker of the process has itself it is asked for directly, and it registers the port, so that
- * clients find it.
+ * clients find it. A gateway without a broker joins its set, whose gateways clients take for brokers.
  *
  *   listen    before the broker registers   clients that connect wait
  *   serve     once the roles serve
+ *   drain     other gateways take its clients
  */
 import { hostname } from 'node:os';
 import { gatewayConfig } from '@barnabas/gateway';
-import type { Gateway, GatewayConfig } from '@barnabas/gateway';
-import { KafkaListener, knownMetadata } from '@barnabas/kafka';
+import type { Gateway, GatewayConfig, GatewaySet } from '@barnabas/gateway';
+import { KafkaListener, knownGateways, knownMetadata } from '@barnabas/kafka';
 import { KAFKA_ENDPOINT } from '@barnabas/metadata';
 import type { MetadataSource } from '@barnabas/metadata';
 import { accessOf, LocalServer } from '@barnabas/metadata/service';
+import type { PortAccess } from '@barnabas/metadata/service';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { Environment, Role } from '@barnabas/rpc';
+import { gatewaySetName } from './gateway-set-name.js';
 import type { NodeConfig } from './node-config.js';
 import type { NodeSecurity } from './node-security.js';
 
@@ -36,7 +39,9 @@ interface Endpoint {
 
 export class KafkaPort {
   #listener: KafkaListener | undefined;
+  #access: PortAccess | undefined;
   #inner: Gateway | undefined;
+  #set: GatewaySet | undefined;
   readonly #localServers: LocalServer[] = [];
   readonly #gateway: GatewayConfig;
 
@@ -57,11 +62,12 @@ export class KafkaPort {
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     if (listener === null) return;
     const others = this.#others;
+    this.#access = { ...accessOf(security.callerAccess(others)), ...security.kafkaAccess(listener, others) };
     const kafka = new KafkaListener({
       listener,
       environment,
       advertised: advertised ?? undefined,
-      access: { ...accessOf(security.callerAccess(others)), ...security.kafkaAccess(listener, others) },
+      access: this.#access,
       maxRequestBytes: this.#gateway['socket.request.max.bytes'],
       sharePace: {
         heartbeatIntervalMs: this.#gateway['group.share.heartbeat.interval.ms'],
@@ -84,13 +90,12 @@ export class KafkaPort {
   get endpoints(): readonly Endpoint[] {
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     if (listener === null || this.#listener === undefined) return [];
-    const isEverywhere = listener.host === '0.0.0.0' || listener.host === '::';
-    const here = { host: isEverywhere ? hostname() : listener.host, port: this.#listener.port };
+    const here = { host: isEverywhere(listener.host) ? hostname() : listener.host, port: this.#listener.port };
     return [{ name: KAFKA_ENDPOINT, ...(advertised ?? here) }];
   }
 
   /** The roles of the process serve; `source`: the metadata that they follow. */
-  async serve(roles: { readonly gateway?: Role; readonly broker?: Role }, source: MetadataSource): Promise<void> {
+  async serve(roles: { readonly gateway?: Gateway; readonly broker?: Role }, source: MetadataSource): Promise<void> {
     if (this.#listener === undefined) return;
     const { config, environment, security, innerGateway } = this.parts;
     const { broker } = roles;
@@ -104,7 +109,13 @@ export class KafkaPort {
     const localServer = new LocalServer(callers, gateway.services, environment);
     const ownServer = broker && new LocalServer(callers, broker.services, environment, { givesMessages: true });
     this.#localServers.push(localServer, ...(ownServer === undefined ? [] : [ownServer]));
-    this.#listener.serve({ localServer, ownServer, metadata: knownMetadata(source, own) });
+    const gateways = broker === undefined ? await this.#join(gateway) : undefined;
+    this.#listener.serve({ localServer, ownServer, metadata: { ...knownMetadata(source, own), gateways } });
+  }
+
+  /** The node is to stop soon. */
+  drain(): void {
+    void this.#set?.leave();
   }
 
   /** After `serve`: rejects with a fault of the gateway that opens no port. Never resolves. */
@@ -113,9 +124,27 @@ export class KafkaPort {
   }
 
   async close(graceMs: number): Promise<void> {
+    if (graceMs > 0) await this.#set?.leave();
+    this.#set?.close();
     this.#listener?.close();
     for (const localServer of this.#localServers) localServer.close();
     await this.#inner?.stop(graceMs);
+  }
+
+  /** Undefined: the gateway stays alone. */
+  async #join(gateway: Gateway): Promise<ReturnType<typeof knownGateways> | undefined> {
+    const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
+    const [[endpoint], access] = [this.endpoints, this.#access];
+    if (listener === null || endpoint === undefined || access === undefined) return undefined;
+    const address = { host: endpoint.host, port: endpoint.port };
+    const host = advertised === null && isEverywhere(listener.host) ? undefined : address.host;
+    const given = this.#gateway['kafka.gateway.set'];
+    const name = gatewaySetName({ given, listenerName: listener.name, host, machine: hostname(), access });
+    if (name === undefined) return undefined;
+    const set = gateway.setOf({ set: name, address });
+    this.#set = set;
+    await set.join();
+    return knownGateways(address, () => set.alive);
   }
 
   /** Listeners whose logins hold here too. */
@@ -124,5 +153,7 @@ export class KafkaPort {
     return gateway?.['gateway.listeners'] ?? broker?.listeners ?? [];
   }
 }
+
+const isEverywhere = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 const gatewayOf = ({ gateway, given }: NodeConfig): GatewayConfig => gateway ?? gatewayConfig.resolve(given);

@@ -267,6 +267,7 @@ async function startRoles(
     },
     drain() {
       made.isDraining = true;
+      kafka?.drain();
       runner.drain();
     },
     async stop(graceMs) {

@@ -249,6 +249,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     alterPartition: [{ brokerId: NODE }, asNode],
     reportOfflineReplicas: [{ brokerId: NODE }, asNode],
     alterMirrorPartition: [{ brokerId: NODE }, asNode],
+    gatewayHeartbeat: [{ incarnationId: 'one', address: { host: 'gateway', port: 1 } }, asNode],
     describeQuorum: [{}, asNode],
   }),
   ...rows(internal.RaftServiceDefinition, {

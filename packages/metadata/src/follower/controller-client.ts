@@ -82,6 +82,10 @@ export class ControllerClient {
     return this.#controller('BrokerHeartbeat', true, (c, o) => c.brokerHeartbeat(request, o), options);
   }
 
+  gatewayHeartbeat(request: internal.GatewayHeartbeatRequest, options?: ControllerCallOptions) {
+    return this.#controller('GatewayHeartbeat', true, (c, o) => c.gatewayHeartbeat(request, o), options);
+  }
+
   /** A block that is never used does no harm, so this may be asked twice. */
   allocateProducerIds(request: internal.AllocateProducerIdsRequest, options?: ControllerCallOptions) {
     return this.#controller('AllocateProducerIds', true, (c, o) => c.allocateProducerIds(request, o), options);

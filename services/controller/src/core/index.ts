@@ -9,6 +9,7 @@ export * from './election-control.js';
 export * from './election-counts.js';
 export * from './feature-control.js';
 export * from './full-replicas.js';
+export * from './gateway-leases.js';
 export * from './isr-control.js';
 export * from './leader-election.js';
 export * from './limits.js';

@@ -5,7 +5,7 @@
  * message, when this one is not active. Other errors: core/cluster-control.ts for RegisterBroker and
  * BrokerHeartbeat, core/producer-id-control.ts for AllocateProducerIds, core/topic-control.ts for
  * AutoCreateTopics and CreateInternalTopic (each topic's own), core/isr-control.ts for AlterPartition (each partition's own) and
- * ReportOfflineReplicas, runtime/metadata-feeds.ts for FollowMetadata.
+ * ReportOfflineReplicas, core/gateway-leases.ts for GatewayHeartbeat, runtime/metadata-feeds.ts for FollowMetadata.
  */
 import { announcedFeatures } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
@@ -46,6 +46,10 @@ export function controllerService(runtime: ControllerRuntime): ServiceRegistrati
         return alterMirrorPartition(image, leader, request);
       }, timeoutOf(context));
       return {};
+    },
+    gatewayHeartbeat: async (request) => {
+      runtime.checkActive();
+      return runtime.gateways.heard(request, runtime.now());
     },
     describeQuorum: async () => describeQuorum(runtime),
     followMetadata: (request, stream) => runtime.feeds.add(request, stream),

@@ -18,6 +18,7 @@ import {
   BrokerSessions,
   ClusterControl,
   FullReplicas,
+  GatewayLeases,
   TenantUsage,
   Timeline,
   TopicControl,
@@ -60,6 +61,7 @@ export class ControllerRuntime implements StateMachine {
   readonly topics: TopicControl;
   readonly tenants = new TenantUsage();
   readonly full = new FullReplicas();
+  readonly gateways = new GatewayLeases();
   readonly feeds: MetadataFeeds;
   readonly #queue: WriteQueue;
   readonly #watch: SessionWatch;

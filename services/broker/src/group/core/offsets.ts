@@ -64,6 +64,8 @@ export interface CommitRequest extends MemberClaim {
   readonly offsets: readonly OffsetToCommit[];
   /** Commit them with this transaction; undefined: now. */
   readonly transaction?: OffsetTransaction | undefined;
+  /** The producer of the transaction does not know for which member it commits. */
+  readonly forAnyMember?: boolean | undefined;
 }
 
 export interface PartitionOutcome extends TopicPartitionId {
@@ -265,6 +267,7 @@ export function forgetTopics(plan: Plan, groupId: string, isDeleted: (topicId: s
 function committer(group: GroupImage | undefined, request: CommitRequest): MemberImage | undefined {
   if (request.memberId === '' && request.memberEpoch === NOBODY_EPOCH) {
     if (group === undefined || group.members.size === 0) return undefined;
+    if (request.forAnyMember === true && request.transaction !== undefined) return undefined;
     throw new BarnabasError(
       'UNKNOWN_MEMBER_ID',
       `group ${request.groupId} has members (it is ${stateOf(group)}): only they commit. Stop them to set offsets`,

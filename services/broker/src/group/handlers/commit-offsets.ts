@@ -68,6 +68,6 @@ function toCommit(
 const NOWHERE: v1.GroupPartition = { topic: '', topicId: '', partition: 0 };
 
 function toRequest(request: v1.CommitOffsetsRequest, offsets: readonly OffsetToCommit[]): CommitRequest {
-  const { groupId, memberId, memberEpoch = NOBODY_EPOCH, incarnation, instanceId, transaction } = request;
-  return { groupId, memberId, memberEpoch, incarnation, instanceId, offsets, transaction };
+  const { groupId, memberId, memberEpoch = NOBODY_EPOCH, incarnation, instanceId, transaction, forAnyMember } = request;
+  return { groupId, memberId, memberEpoch, incarnation, instanceId, offsets, transaction, forAnyMember };
 }

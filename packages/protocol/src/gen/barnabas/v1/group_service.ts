@@ -547,7 +547,15 @@ export interface CommitOffsetsRequest {
    * Commit them with this transaction: they count when it is committed, and are forgotten when it is aborted. Until
    * then members that ask for them hear UNSTABLE_OFFSET_COMMIT. Absent: now.
    */
-  transaction: OffsetTransaction | undefined;
+  transaction:
+    | OffsetTransaction
+    | undefined;
+  /**
+   * With `transaction` and without a member id: the offsets are taken although the group has members, for a producer
+   * that does not know for which of them it commits. Only its transactional id then fences an earlier owner of the
+   * partitions. Absent: UNKNOWN_MEMBER_ID while the group has members.
+   */
+  forAnyMember?: boolean | undefined;
 }
 
 /** The transaction of a producer. */
@@ -3327,6 +3335,7 @@ function createBaseCommitOffsetsRequest(): CommitOffsetsRequest {
     instanceId: "",
     offsets: [],
     transaction: undefined,
+    forAnyMember: undefined,
   };
 }
 
@@ -3352,6 +3361,9 @@ export const CommitOffsetsRequest = {
     }
     if (message.transaction !== undefined) {
       OffsetTransaction.encode(message.transaction, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.forAnyMember !== undefined) {
+      writer.uint32(64).bool(message.forAnyMember);
     }
     return writer;
   },
@@ -3412,6 +3424,13 @@ export const CommitOffsetsRequest = {
 
           message.transaction = OffsetTransaction.decode(reader, reader.uint32());
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.forAnyMember = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3435,6 +3454,7 @@ export const CommitOffsetsRequest = {
     message.transaction = (object.transaction !== undefined && object.transaction !== null)
       ? OffsetTransaction.fromPartial(object.transaction)
       : undefined;
+    message.forAnyMember = object.forAnyMember ?? undefined;
     return message;
   },
 };

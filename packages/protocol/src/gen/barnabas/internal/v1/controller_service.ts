@@ -420,6 +420,38 @@ export interface AlterMirrorPartitionRequest {
 export interface AlterMirrorPartitionResponse {
 }
 
+/** A gateway is alive, or about to stop. */
+export interface GatewayHeartbeatRequest {
+  /** Gateways with the same text stand in for each other before clients. The controller only compares it. */
+  set: string;
+  /** New at each start of the gateway: several may have one address. */
+  incarnationId: string;
+  /** Where its clients reach it. */
+  address:
+    | GatewayAddress
+    | undefined;
+  /** It is about to stop, and is not named any more, whatever it says later. */
+  leaving: boolean;
+}
+
+/** Where clients reach a gateway. */
+export interface GatewayAddress {
+  /** A name or an IP address. */
+  host: string;
+  /** From 1 to 65535. */
+  port: number;
+}
+
+/** The gateways of the set. */
+export interface GatewayHeartbeatResponse {
+  /** Of those that were heard from in the last 3 seconds and are not leaving; each address once. */
+  alive: GatewayAddress[];
+  /** Of those that are leaving, unless another has the address. */
+  leaving: GatewayAddress[];
+  /** The controller has not listened for 3 seconds yet: gateways that it does not name may be alive. */
+  partial: boolean;
+}
+
 function createBaseRegisterBrokerRequest(): RegisterBrokerRequest {
   return {
     brokerId: 0,
@@ -2930,6 +2962,209 @@ export const AlterMirrorPartitionResponse = {
   },
 };
 
+function createBaseGatewayHeartbeatRequest(): GatewayHeartbeatRequest {
+  return { set: "", incarnationId: "", address: undefined, leaving: false };
+}
+
+export const GatewayHeartbeatRequest = {
+  encode(message: GatewayHeartbeatRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.set !== "") {
+      writer.uint32(10).string(message.set);
+    }
+    if (message.incarnationId !== "") {
+      writer.uint32(18).string(message.incarnationId);
+    }
+    if (message.address !== undefined) {
+      GatewayAddress.encode(message.address, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.leaving !== false) {
+      writer.uint32(32).bool(message.leaving);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): GatewayHeartbeatRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseGatewayHeartbeatRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.set = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.incarnationId = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.address = GatewayAddress.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.leaving = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<GatewayHeartbeatRequest>): GatewayHeartbeatRequest {
+    return GatewayHeartbeatRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GatewayHeartbeatRequest>): GatewayHeartbeatRequest {
+    const message = createBaseGatewayHeartbeatRequest();
+    message.set = object.set ?? "";
+    message.incarnationId = object.incarnationId ?? "";
+    message.address = (object.address !== undefined && object.address !== null)
+      ? GatewayAddress.fromPartial(object.address)
+      : undefined;
+    message.leaving = object.leaving ?? false;
+    return message;
+  },
+};
+
+function createBaseGatewayAddress(): GatewayAddress {
+  return { host: "", port: 0 };
+}
+
+export const GatewayAddress = {
+  encode(message: GatewayAddress, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.host !== "") {
+      writer.uint32(10).string(message.host);
+    }
+    if (message.port !== 0) {
+      writer.uint32(16).int32(message.port);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): GatewayAddress {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseGatewayAddress();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.host = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.port = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<GatewayAddress>): GatewayAddress {
+    return GatewayAddress.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GatewayAddress>): GatewayAddress {
+    const message = createBaseGatewayAddress();
+    message.host = object.host ?? "";
+    message.port = object.port ?? 0;
+    return message;
+  },
+};
+
+function createBaseGatewayHeartbeatResponse(): GatewayHeartbeatResponse {
+  return { alive: [], leaving: [], partial: false };
+}
+
+export const GatewayHeartbeatResponse = {
+  encode(message: GatewayHeartbeatResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.alive) {
+      GatewayAddress.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    for (const v of message.leaving) {
+      GatewayAddress.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.partial !== false) {
+      writer.uint32(24).bool(message.partial);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): GatewayHeartbeatResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseGatewayHeartbeatResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.alive.push(GatewayAddress.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.leaving.push(GatewayAddress.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.partial = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<GatewayHeartbeatResponse>): GatewayHeartbeatResponse {
+    return GatewayHeartbeatResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GatewayHeartbeatResponse>): GatewayHeartbeatResponse {
+    const message = createBaseGatewayHeartbeatResponse();
+    message.alive = object.alive?.map((e) => GatewayAddress.fromPartial(e)) || [];
+    message.leaving = object.leaving?.map((e) => GatewayAddress.fromPartial(e)) || [];
+    message.partial = object.partial ?? false;
+    return message;
+  },
+};
+
 /**
  * What controllers offer to brokers and gateways, beside barnabas.v1.AdminService, which they
  * serve for them to pass requests on to. All but FollowMetadata and DescribeQuorum are for the
@@ -3034,6 +3269,18 @@ export const ControllerServiceDefinition = {
       requestType: AlterMirrorPartitionRequest,
       requestStream: false,
       responseType: AlterMirrorPartitionResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * A gateway is alive, and hears which others of its set are. Nothing of it is stored. INVALID_REQUEST without an
+     * incarnation or an address.
+     */
+    gatewayHeartbeat: {
+      name: "GatewayHeartbeat",
+      requestType: GatewayHeartbeatRequest,
+      requestStream: false,
+      responseType: GatewayHeartbeatResponse,
       responseStream: false,
       options: {},
     },

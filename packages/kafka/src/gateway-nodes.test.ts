@@ -1,0 +1,70 @@
+import type { Address } from '@barnabas/common/config';
+import { knownGateways } from './gateway-nodes.js';
+import { chosenFor } from './rendezvous.js';
+import { SeenCluster } from './seen-cluster.js';
+
+const at = (number: number): Address => ({ host: `gateway-${number}`, port: 9092 });
+const NOTHING_KNOWN = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
+const NAMES = Array.from({ length: 3_000 }, (_, number) => `clicks/${number}`);
+
+const seenAt = (own: Address, alive: () => readonly Address[]) =>
+  new SeenCluster(own, { ...NOTHING_KNOWN, gateways: knownGateways(own, alive) });
+const nodesOf = (...addresses: readonly [Address, ...Address[]]) => seenAt(addresses[0], () => addresses).nodes;
+
+test('a gateway is broker 1 until it hears of another, and then keeps the id of its address', () => {
+  let alive = [at(1)];
+  const cluster = seenAt(at(1), () => alive);
+  expect(cluster.nodes).toMatchObject([{ id: 1, ...at(1) }]);
+  alive = [at(2), at(1)];
+  const { own } = cluster;
+  expect(cluster.nodes).toEqual(nodesOf(at(2), at(1)));
+  expect(cluster.nodes).toContainEqual(own);
+  alive = [];
+  expect(cluster.nodes).toEqual([own]);
+});
+
+test('ids and choices stay as they are from release to release', () => {
+  const nodes = nodesOf(at(1), at(2), at(3));
+  expect(nodes.map(({ id, host }) => `${id} ${host}`)).toEqual([
+    '174619 gateway-1',
+    '179990 gateway-3',
+    '227714 gateway-2',
+  ]);
+  expect(
+    NAMES.slice(0, 12)
+      .map((name) => chosenFor(name, nodes)?.host.at(-1))
+      .join(''),
+  ).toBe('231133132123');
+});
+
+test('addresses with one hash have different ids', () => {
+  const [first, ...others] = Array.from({ length: 3_000 }, (_, number) => at(number));
+  expect(new Set(nodesOf(first ?? at(0), ...others).map(({ id }) => id)).size).toBe(3_000);
+});
+
+test('each gateway has about its share, and keeps it when another goes', () => {
+  const nodes = nodesOf(at(1), at(2), at(3));
+  for (const node of nodes) {
+    const own = NAMES.filter((name) => chosenFor(name, nodes) === node);
+    expect(Math.abs(own.length - 1_000)).toBeLessThan(100);
+    const fewer = [node, ...nodes.filter((other) => other !== node).slice(1)];
+    expect(own.filter((name) => chosenFor(name, fewer) !== node)).toEqual([]);
+  }
+});
+
+test('one gateway tells of each group and of the disks of each broker', () => {
+  const alive = [at(1), at(2), at(3)];
+  const clusters = alive.map((own) => seenAt(own, () => alive));
+  for (let number = 0; number < 20; number++) {
+    const telling = clusters.filter((cluster) => cluster.tellsOf('groups', `g${number}`));
+    expect(telling.map(({ own }) => own)).toEqual([clusters[0]?.coordinatorOf('groups', `g${number}`)]);
+    expect(clusters.filter((cluster) => cluster.tellsOfDisks(number))).toHaveLength(1);
+  }
+});
+
+test('a gateway that leaves names the others, and answers for its share to those who still ask it', () => {
+  const [all, others] = [[at(1), at(2)], [at(2)]];
+  const [before, leaving] = [seenAt(at(1), () => all), seenAt(at(1), () => others)];
+  expect(leaving.nodes).toMatchObject([{ id: leaving.controllerId, ...at(2) }]);
+  expect(NAMES.filter((name) => leaving.tellsOf('groups', name) !== before.tellsOf('groups', name))).toEqual([]);
+});

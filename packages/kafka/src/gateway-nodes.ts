@@ -1,0 +1,44 @@
+/**
+ * Gateways as brokers before Kafka's clients. Their ids follow from their addresses alone, so all gateways that know
+ * the same ones say the same.
+ */
+import { present } from '@barnabas/common';
+import { formatAddress } from '@barnabas/common/config';
+import type { Address } from '@barnabas/common/config';
+import { hashOf } from './rendezvous.js';
+import type { KafkaGateways, KafkaNode } from './seen-cluster.js';
+
+/** Ids have six digits, so that people do not take them for those of brokers. */
+const [FIRST_ID, IDS] = [100_000, 900_000];
+
+/**
+ * `alive`: the gateways of the set, the same array until there is a change. Until there is another one than `own`, this
+ * gateway is a single node that stands for all brokers; from then on it keeps the id of its address.
+ */
+export function knownGateways(own: Address, alive: () => readonly Address[]): () => KafkaGateways | undefined {
+  const isOwn = ({ host, port }: Address): boolean => host === own.host && port === own.port;
+  let addresses: readonly Address[] | undefined;
+  let gateways: KafkaGateways | undefined;
+  return () => {
+    if (addresses === alive()) return gateways;
+    addresses = alive();
+    const others = addresses.filter((one) => !isOwn(one));
+    if (gateways === undefined && others.length === 0) return undefined;
+    const nodes = nodesAt([own, ...others]);
+    // One that leaves serves on where there is no other.
+    const isNamed = others.length === 0 || addresses.some(isOwn);
+    gateways = { own: present(nodes.find(isOwn), 'this gateway'), all: nodes.filter((one) => isNamed || !isOwn(one)) };
+    return gateways;
+  };
+}
+
+/** In the order of their ids. Of two addresses with one hash, the later one has the next id. */
+function nodesAt(addresses: readonly Address[]): readonly KafkaNode[] {
+  const nodes = new Map<number, KafkaNode>();
+  for (const { host, port } of addresses.toSorted((a, b) => (formatAddress(a) < formatAddress(b) ? -1 : 1))) {
+    let id = FIRST_ID + (hashOf(formatAddress({ host, port })) % IDS);
+    while (nodes.has(id)) id += 1;
+    nodes.set(id, { id, host, port, rack: '' });
+  }
+  return [...nodes.values()].toSorted((a, b) => a.id - b.id);
+}

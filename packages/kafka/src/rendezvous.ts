@@ -1,0 +1,32 @@
+/**
+ * Rendezvous hashing: which node has what, so that only the share of a node moves when it comes or goes. Gateways of different
+ * releases must agree on these hashes.
+ */
+
+/** The node that has what is called so; undefined: there are no nodes. */
+export function chosenFor<Node extends { readonly id: number }>(
+  name: string,
+  nodes: readonly Node[],
+): Node | undefined {
+  const hash = hashOf(name);
+  let [chosen, highest]: [Node | undefined, number] = [undefined, -1];
+  for (const node of nodes) {
+    const weight = mixed(hash ^ mixed(node.id));
+    if (weight > highest) [chosen, highest] = [node, weight];
+  }
+  return chosen;
+}
+
+/** FNV-1a, mixed. */
+export function hashOf(text: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  return mixed(hash);
+}
+
+/** The last step of MurmurHash3: each bit of the result depends on all of `value`. */
+function mixed(value: number): number {
+  const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+  return (twice ^ (twice >>> 16)) >>> 0;
+}

@@ -1,0 +1,87 @@
+import { silentLogger, VirtualTime } from '@barnabas/common';
+import { BarnabasError } from '@barnabas/protocol';
+import type { internal } from '@barnabas/protocol';
+import { GatewaySet } from './gateway-set.js';
+
+const at = (hosts: string) => Array.from(hosts, (host) => ({ host, port: 1 }));
+const answerOf = (alive: string, { leaving = '', partial = false } = {}) => ({
+  alive: at(alive),
+  leaving: at(leaving),
+  partial,
+});
+
+let time: VirtualTime;
+let answer: internal.GatewayHeartbeatResponse | BarnabasError;
+let heard: internal.GatewayHeartbeatRequest[];
+let actions: unknown[];
+let set: GatewaySet;
+
+beforeEach(() => {
+  [time, answer, heard, actions] = [new VirtualTime(), answerOf('abc'), [], []];
+  const gatewayHeartbeat = async (request: internal.GatewayHeartbeatRequest) => {
+    heard.push(request);
+    if (answer instanceof BarnabasError) throw answer;
+    return answer;
+  };
+  const logger = Object.assign(Object.create(silentLogger) as typeof silentLogger, {
+    warn: (_: string, { action }: { readonly action?: unknown } = {}) => void actions.push(action),
+  });
+  set = new GatewaySet(
+    { set: 's', address: { host: 'a', port: 1 } },
+    { gatewayHeartbeat },
+    { clock: time, timers: time, logger },
+  );
+});
+
+/** The hosts that are known after so many heartbeats. */
+async function after(beats: number): Promise<string> {
+  for (let beat = 0; beat < beats; beat++) {
+    time.advance(500);
+    await new Promise(setImmediate);
+  }
+  return set.alive.map(({ host }) => host).join('');
+}
+
+test('the list follows the controller, and is the same array until it changes', async () => {
+  await set.join();
+  const { alive } = set;
+  answer = answerOf('cba');
+  await after(1);
+  expect(set.alive).toBe(alive);
+  answer = answerOf('ab');
+  expect(await after(1)).toBe('ab');
+});
+
+test('a new controller takes only those off the list that leave', async () => {
+  await set.join();
+  answer = answerOf('ad', { leaving: 'c', partial: true });
+  expect(await after(1)).toBe('abd');
+});
+
+test('the list outlasts an election, but not controllers that stay away', async () => {
+  await set.join();
+  answer = new BarnabasError('NETWORK_EXCEPTION', 'away');
+  expect(await after(19)).toBe('abc');
+  expect(await after(5)).toBe('');
+  expect(actions).toEqual([expect.stringContaining('controllers run')]);
+  answer = answerOf('ab');
+  expect(await after(1)).toBe('ab');
+});
+
+test('with older controllers a gateway is alone until they are upgraded', async () => {
+  answer = new BarnabasError('UNSUPPORTED_VERSION', 'no such method');
+  await set.join();
+  expect(await after(3)).toBe('');
+  expect(actions).toEqual(['upgrade the controllers']);
+  answer = answerOf('ab');
+  expect(await after(1)).toBe('ab');
+});
+
+test('a gateway says at once that it leaves, and listens until it is closed', async () => {
+  await set.join();
+  await set.leave();
+  await after(1);
+  set.close();
+  await after(2);
+  expect(heard.map(({ leaving }) => leaving)).toEqual([false, true, true]);
+});

@@ -1,0 +1,231 @@
+/** Gateways with ports for Kafka's clients appear as the brokers of one cluster, and clients go on when one comes or goes. */
+import { connect } from 'node:net';
+import type { BarnabasClient } from '@barnabas/client';
+import type { RunningNode } from '@barnabas/cli/node';
+import { ConfigResourceTypes, Kafka, logLevel, Partitioners } from 'kafkajs';
+import type { Admin, ISocketFactory, KafkaConfig } from 'kafkajs';
+import { addressOf, freePorts, Nodes, readAll, until } from '../support/nodes.js';
+
+const PARTITIONS = 32;
+const ALL = Array.from({ length: PARTITIONS }, (_, partition) => partition);
+const PRODUCER = { createPartitioner: Partitioners.DefaultPartitioner, idempotent: true, maxInFlightRequests: 1 };
+
+const nodes = new Nodes();
+let client: BarnabasClient;
+let voters: string;
+/** What a test has begun, ended in reverse. */
+const ends: (() => Promise<unknown>)[] = [];
+
+interface Gateway {
+  readonly port: number;
+  readonly node: RunningNode;
+  readonly stop: (graceMs?: number) => Promise<void>;
+}
+
+async function startGateway(config: object = {}, given?: number): Promise<Gateway> {
+  const [port = 0] = given === undefined ? await freePorts(1) : [given];
+  const own = { 'controller.quorum.voters': voters, 'kafka.listener': `127.0.0.1:${port}`, ...config };
+  const node = await nodes.start({ name: `gateway-${port}`, roles: ['gateway'], config: own });
+  const stop = (graceMs?: number) => nodes.stop(`gateway-${port}`, graceMs);
+  ends.push(stop);
+  return { port, node, stop };
+}
+
+const kafkaAt = ({ port }: Pick<Gateway, 'port'>, more: Partial<KafkaConfig> = {}) =>
+  new Kafka({
+    brokers: [`127.0.0.1:${port}`],
+    logLevel: logLevel.NOTHING,
+    retry: { initialRetryTime: 50, maxRetryTime: 500, retries: 60 },
+    ...more,
+  });
+
+async function connected<One extends Pick<Admin, 'connect' | 'disconnect'>>(one: One): Promise<One> {
+  await one.connect();
+  ends.push(() => one.disconnect());
+  return one;
+}
+
+/** This very gateway answers, whichever the client turns to. */
+async function asked<Answer>(gateway: Pick<Gateway, 'port'>, ask: (admin: Admin) => Promise<Answer>): Promise<Answer> {
+  const socketFactory: ISocketFactory = ({ onConnect }) => connect(gateway.port, '127.0.0.1', onConnect);
+  const admin = kafkaAt(gateway, { socketFactory }).admin();
+  await admin.connect();
+  return await ask(admin).finally(() => admin.disconnect());
+}
+
+const brokersAt = (gateway: Pick<Gateway, 'port'>) =>
+  asked(gateway, async (admin) => (await admin.describeCluster()).brokers);
+
+/** Until each names these, and no other. */
+async function untilNamed(gateways: readonly Pick<Gateway, 'port'>[]): Promise<void> {
+  const portsOf = (some: readonly { readonly port: number }[]) => String(some.map(({ port }) => port).toSorted());
+  for (const one of gateways) await until(async () => portsOf(await brokersAt(one)) === portsOf(gateways));
+}
+
+/** By partition, the id of its leader. */
+async function leadersAt(gateway: Gateway, topic: string): Promise<readonly number[]> {
+  const { topics } = await asked(gateway, (admin) => admin.fetchTopicMetadata({ topics: [topic] }));
+  return topics[0]?.partitions.toSorted((a, b) => a.partitionId - b.partitionId).map(({ leader }) => leader) ?? [];
+}
+
+const toAll = (topic: string, value: string) => ({ topic, messages: ALL.map((partition) => ({ partition, value })) });
+
+/** By partition. */
+async function valuesOf(topic: string): Promise<readonly string[]> {
+  const found = await readAll(client, topic, PARTITIONS);
+  return ALL.map((at) => String(found.filter(({ partition }) => partition === at).map(({ value }) => value)));
+}
+
+beforeAll(async () => {
+  const config = { 'group.initial.rebalance.delay.ms': 0 };
+  const node = await nodes.start({ name: 'cluster', roles: ['controller', 'broker'], config });
+  voters = `1@${addressOf(node, 'controller')}`;
+  client = nodes.client(node);
+  await client
+    .admin()
+    .createTopics(['spread', 'killed', 'copied', 'moved'].map((name) => ({ name, partitions: PARTITIONS })));
+}, 60_000);
+
+afterEach(async () => {
+  for (const end of ends.splice(0).toReversed()) await end();
+}, 60_000);
+
+afterAll(() => nodes.close());
+
+test('gateways share out partitions, and only those of one that comes or goes move', async () => {
+  const first = await startGateway();
+  expect(await brokersAt(first)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: first.port }]);
+  const second = await startGateway();
+  await untilNamed([first, second]);
+  const two = await brokersAt(first);
+  expect(await brokersAt(second)).toEqual(two);
+  const before = await leadersAt(first, 'spread');
+  expect(await leadersAt(second, 'spread')).toEqual(before);
+  expect(new Set(before)).toEqual(new Set(two.map(({ nodeId }) => nodeId)));
+
+  const third = await startGateway();
+  await untilNamed([first, second, third]);
+  const three = await brokersAt(first);
+  const { nodeId } = three.find(({ port }) => port === third.port) ?? {};
+  const after = await leadersAt(first, 'spread');
+  expect(after.map((id, partition) => (id === nodeId ? before[partition] : id))).toEqual(before);
+
+  // It serves on, and sends its own clients to the others.
+  third.node.drain();
+  await untilNamed([first, second]);
+  expect(await leadersAt(third, 'spread')).toEqual(before);
+  await third.stop();
+  await untilNamed([first, second, await startGateway({}, third.port)]);
+  expect(await brokersAt(first)).toEqual(three);
+}, 60_000);
+
+test('what clients gather from all brokers names each thing once, and each gateway has the settings of a broker', async () => {
+  const gateways = [await startGateway(), await startGateway()] as const;
+  await untilNamed(gateways);
+  const admin = await connected(kafkaAt(gateways[0]).admin());
+  const groupIds = ALL.slice(0, 8).map((at) => `listed-${at}`);
+  for (const groupId of groupIds) {
+    await client.admin().alterGroupOffsets(groupId, [{ topic: 'spread', partition: 0, offset: 0 }]);
+  }
+  // Coordinators of other partitions may be loading still.
+  await until(() => admin.listGroups().then(Boolean, () => false));
+  const { groups } = await admin.listGroups();
+  expect(groups.map(({ groupId }) => groupId).toSorted()).toEqual(groupIds);
+  const resources = (await brokersAt(gateways[0])).map(({ nodeId }) => {
+    return { type: ConfigResourceTypes.BROKER, name: `${nodeId}`, configNames: ['log.retention.ms'] };
+  });
+  const described = await admin.describeConfigs({ resources, includeSynonyms: false });
+  expect(described.resources.map(({ configEntries }) => configEntries.length)).toEqual([1, 1]);
+}, 60_000);
+
+test('gateways of other sets, networks and protocols are not named', async () => {
+  const advertised = { 'kafka.advertised.listener': 'outside.invalid:9092' };
+  const [port = 0] = await freePorts(1);
+  await startGateway(advertised);
+  await startGateway(
+    { 'kafka.listener': `SASL_PLAINTEXT://127.0.0.1:${port}`, 'sasl.enabled.mechanisms': 'PLAIN' },
+    port,
+  );
+  const alone = [
+    await startGateway({ 'kafka.gateway.set': 'none' }),
+    await startGateway({ 'kafka.gateway.set': 'none' }),
+  ];
+  const named = [
+    await startGateway({ 'kafka.gateway.set': 'east' }),
+    await startGateway({ 'kafka.gateway.set': 'east' }),
+  ];
+  const others = [await startGateway(), await startGateway()];
+  await untilNamed(named);
+  await untilNamed(others);
+  for (const one of alone) expect(await brokersAt(one)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: one.port }]);
+}, 60_000);
+
+test('a consumer, and a producer that was given no other, go on when a gateway ends without a word', async () => {
+  const [doomed, other] = [await startGateway(), await startGateway()];
+  await untilNamed([doomed, other]);
+  const producer = await connected(kafkaAt(doomed).producer(PRODUCER));
+  // kafkajs starts a consumer anew after an error, from the addresses that it was given.
+  const kafka = kafkaAt(doomed, { brokers: [doomed, other].map(({ port }) => `127.0.0.1:${port}`) });
+  const consumer = await connected(
+    kafka.consumer({ groupId: 'killed', maxWaitTimeInMs: 50, sessionTimeout: 6_000, heartbeatInterval: 200 }),
+  );
+  await consumer.subscribe({ topic: 'killed', fromBeginning: true });
+  const read = new Set<string>();
+  await consumer.run({ eachMessage: async ({ partition, message }) => void read.add(`${partition}/${message.value}`) });
+  await producer.send(toAll('killed', 'before'));
+  await until(async () => read.size === PARTITIONS);
+
+  // Without grace it tells nobody: its lease has to end.
+  await doomed.stop(0);
+  await producer.send(toAll('killed', 'after'));
+  await until(async () => read.size === 2 * PARTITIONS);
+  expect(await valuesOf('killed')).toEqual(ALL.map(() => 'before,after'));
+  await untilNamed([other]);
+}, 90_000);
+
+test('offsets are committed in a transaction at another gateway than the one that the member has joined at', async () => {
+  const [first, second] = [await startGateway({ 'kafka.gateway.set': 'none' }), await startGateway()];
+  const consumer = await connected(kafkaAt(first).consumer({ groupId: 'copiers', maxWaitTimeInMs: 50 }));
+  await consumer.subscribe({ topic: 'copied' });
+  await consumer.run({ autoCommit: false, eachMessage: async () => undefined });
+  const producer = await connected(kafkaAt(second).producer({ ...PRODUCER, transactionalId: 'copier' }));
+  const transaction = await producer.transaction();
+  const topics = [{ topic: 'copied', partitions: [{ partition: 0, offset: '7' }] }];
+  await transaction.sendOffsets({ consumerGroupId: 'copiers', topics });
+  await transaction.commit();
+  await until(async () => (await client.admin().listGroupOffsets('copiers')).some(({ offset }) => offset === 7));
+}, 60_000);
+
+test('a transaction whose partitions move in its midst is refused, and the next one has all of its records', async () => {
+  const [first, second] = [await startGateway(), await startGateway()];
+  await untilNamed([first, second]);
+  const producer = await connected(
+    kafkaAt(first).producer({ ...PRODUCER, transactionalId: 'mover', metadataMaxAge: 0 }),
+  );
+  const earlier = await producer.transaction();
+  await earlier.send(toAll('moved', 'a'));
+  await earlier.commit();
+  const transaction = await producer.transaction();
+  await transaction.send(toAll('moved', 'b'));
+  await second.stop();
+  await expect(transaction.send(toAll('moved', 'c'))).rejects.toMatchObject({ type: 'OUT_OF_ORDER_SEQUENCE_NUMBER' });
+  await transaction.abort();
+  const again = await producer.transaction();
+  for (const value of ['b', 'c']) await again.send(toAll('moved', value));
+  await again.commit();
+  // Between two transactions a move goes unnoticed.
+  await untilNamed([first, await startGateway()]);
+  const last = await producer.transaction();
+  await last.send(toAll('moved', 'd'));
+  await last.commit();
+
+  const consumer = client.consumer({ isolationLevel: 'read_committed' });
+  ends.push(() => consumer.close());
+  await consumer.assign(ALL.map((partition) => ({ topic: 'moved', partition, position: 'earliest' as const })));
+  const read = ALL.map(() => '');
+  for await (const { partition, value } of consumer) {
+    read[partition] += String(value);
+    if (read.every((values) => values.endsWith('d'))) break;
+  }
+  expect(read).toEqual(ALL.map(() => 'abcd'));
+}, 60_000);
