@@ -159,25 +159,17 @@ describe('ReadBarriers', () => {
     barriers.add(1);
     barriers.add(2);
     expect(barriers.isDue).toBe(true);
-    barriers.begin(5, 0);
+    barriers.begin(5);
     barriers.add(3);
-    expect(barriers.confirm(0)).toEqual([]);
-    barriers.begin(8, 1);
+    expect(barriers.confirm(() => false)).toEqual([]);
+    barriers.begin(8);
     barriers.add(4);
-    expect(barriers.confirm(1)).toEqual([
+    expect(barriers.confirm((round) => round <= 1)).toEqual([
       { id: 1, index: 5 },
       { id: 2, index: 5 },
     ]);
     expect(barriers.abandon()).toEqual([3, 4]);
-    expect(barriers.confirm(9)).toEqual([]);
-  });
-
-  it('remember when rounds began, from the last confirmed one on', () => {
-    const barriers = new ReadBarriers();
-    for (const at of [10, 11, 12]) barriers.begin(1, at);
-    expect([0, 1, 2, 3, 9].map((round) => barriers.begunAt(round))).toEqual([undefined, 10, 11, 12, 12]);
-    barriers.confirm(2);
-    expect([1, 2, 3].map((round) => barriers.begunAt(round))).toEqual([undefined, 11, 12]);
+    expect(barriers.confirm(() => true)).toEqual([]);
   });
 });
 

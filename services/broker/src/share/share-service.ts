@@ -6,8 +6,7 @@
  */
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client';
-import type { Random } from '@barnabas/common';
-import { InvariantError } from '@barnabas/common';
+import type { InvariantError, Random } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';
 import { errorOf } from '../coordinator/error-of.js';
