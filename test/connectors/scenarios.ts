@@ -79,7 +79,8 @@ export class Files implements Scenario {
     });
     fs.appendFileSync(log, records.map((record) => `${record}\n`).join(''));
     this.#written.push(...records);
-    if (random.below(100) === 0) this.#rotate(log, random.below(2) === 0);
+    // What was rotated before the source first looked is not its to read.
+    if (random.below(100) === 0 && this.#archive.files('logs').length > 0) this.#rotate(log, random.below(2) === 0);
     return Promise.resolve();
   }
 
