@@ -1,6 +1,7 @@
 /**
  * `npm run security`: secures a running cluster as docs/security-rollout.md says, step by step and under load; then
- * renews all certificates, and goes back to the beginning. `--short` ends after the renewal.
+ * renews all certificates, and goes back to the beginning. `--short` ends after the renewal. `--at-once` does
+ * too, and comes to the page's last step by one restart of all nodes, before the load begins.
  *
  * Ends with 1 if a request of a client failed, a record was lost, or the cluster was open where it should be closed; its
  * files are kept then.
@@ -48,12 +49,25 @@ class Rollout {
     }
     await cluster.run(`barnabas topics create ${TOPIC} --partitions 6`);
     for (const line of steps[0]?.commands ?? []) await cluster.run(line);
-    await this.load.use(this.#openClient);
-    await this.#pause('the cluster is open');
+  }
+
+  async atOnce(): Promise<void> {
+    const { cluster, load } = this;
+    const steps = this.steps.slice(1);
+    await cluster.close();
+    await cluster.start(new Map(steps.flatMap(({ config }) => config)));
+    const client = steps.flatMap((step) => step.client);
+    cluster.administer(this.#client(client, 'admin'));
+    for (const line of steps.flatMap(({ commands }) => commands)) await cluster.run(line);
+    await load.use(this.#client(client, 'ann'));
+    await this.#pause('the cluster is closed');
+    await this.#checkClosed();
   }
 
   async forward(): Promise<void> {
     const { cluster, load } = this;
+    await load.use(this.#openClient);
+    await this.#pause('the cluster is open');
     for (const [index, { title, config, client, commands, sparesControllers }] of this.steps.entries()) {
       if (index === 0) continue;
       const before = this.#configs.at(-1) ?? new Map<string, string>();
@@ -158,16 +172,17 @@ const errorOf = (call: Promise<unknown>): Promise<string> =>
   );
 
 async function main(): Promise<number> {
-  const { values } = parseArgs({ options: { short: { type: 'boolean', default: false } } });
+  const flag = { type: 'boolean', default: false } as const;
+  const { short, 'at-once': isAtOnce } = parseArgs({ options: { short: flag, 'at-once': flag } }).values;
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-security-'));
   const cluster = new Cluster(directory);
   const load = new Load();
   const rollout = new Rollout(cluster, load, readPage());
   try {
     await rollout.begin();
-    await rollout.forward();
+    await (isAtOnce ? rollout.atOnce() : rollout.forward());
     await rollout.renew();
-    if (!values.short) await rollout.back();
+    if (!short && !isAtOnce) await rollout.back();
     await load.finish();
   } catch (error) {
     rollout.problems.push(String(error), ...(error instanceof Error && error.cause ? [String(error.cause)] : []));

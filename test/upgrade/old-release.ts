@@ -25,7 +25,7 @@ export function oldRelease(folder = path.join(repository, '.cache', 'upgrade', C
     run('git', ['worktree', 'prune'], repository);
     run('git', ['worktree', 'add', '--detach', folder, COMMIT], repository);
     run('npm', ['ci', '--no-audit', '--no-fund'], folder);
-    run(process.execPath, ['node_modules/typescript/bin/tsc', '-b', 'packages/cli'], folder);
+    run(process.execPath, ['node_modules/typescript/bin/tsc', '-b', '--noCheck', 'packages/cli'], folder);
   }
 
   const { BarnabasClient } = createRequire(program)('@barnabas/client') as typeof Client;
