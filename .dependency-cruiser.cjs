@@ -86,6 +86,7 @@ const core = {
 const edges = {
   ...nodeEdges,
   'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
+  'packages/kafka-source': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
   'packages/state/src/core': ['packages/common', 'packages/protocol', 'packages/metadata', 'packages/client'],
   'packages/state': [
     'packages/state/src/core',
@@ -129,6 +130,7 @@ const table = {
     'packages/store',
     'packages/metadata',
     'packages/kafka',
+    'packages/kafka-source',
     'services/controller',
     'services/broker',
     'services/gateway',

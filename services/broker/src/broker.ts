@@ -44,6 +44,7 @@ import { logService, whileServing } from './log-service.js';
 import type { Serving } from './log-service.js';
 import { replicationService } from './replication-service.js';
 import { brokerStreams } from './replication/broker-streams.js';
+import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaNode } from './replica-node.js';
 import type { ChangeCoordinator, OpenLogs } from './replica-node.js';
 import { endpointsOf } from './runtime/endpoints.js';
@@ -73,6 +74,8 @@ export interface BrokerOptions {
   readonly openLogs?: OpenLogs;
   /** Where older segments go: remote.log.storage.location. */
   readonly objects?: ObjectStore;
+  /** The way of mirrors to clusters of Apache Kafka; without it such links are refused. */
+  readonly kafkaLink?: OpenKafkaLink;
   /** What group coordinators are made with, changed: for a simulator that plants bugs. */
   readonly coordinator?: ChangeCoordinator;
   /** Disks and groups are looked at every half minute, for HistoryService. Traffic is counted in any case. */
@@ -314,13 +317,14 @@ class Broker implements Role {
 
   async #openNode(assignors: readonly Assignor[]): Promise<ReplicaNode> {
     this.#assertStarting();
-    const { config, openLogs = openLogDisks, coordinator, objects } = this.options;
+    const { config, openLogs = openLogDisks, coordinator, objects, kafkaLink } = this.options;
     this.#node = await ReplicaNode.open({
       config,
       newDirectoryId: this.#lifecycle.incarnationId,
       openLogs,
       ...(coordinator === undefined ? {} : { coordinator }),
       ...(objects === undefined ? {} : { objects }),
+      kafkaLink,
       assignors,
       whenSure: () => this.#lifecycle.whenSure(),
       environment: this.#environment,

@@ -37,6 +37,7 @@ import { OffsetsTopic } from './group/offsets-topic.js';
 import type { Serving } from './log-service.js';
 import { Mirrors } from './mirror/mirrors.js';
 import type { MirrorController } from './mirror/link-keeper.js';
+import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaWriter } from './produce/replica-writer.js';
 import { SchemaGate } from './produce/schema-gate.js';
 import type { BrokerHistory } from './history/broker-history.js';
@@ -95,6 +96,7 @@ export interface ReplicaNodeOptions {
   readonly coordinator?: ChangeCoordinator;
   /** Where older segments go; absent: they stay. */
   readonly objects?: ObjectStore;
+  readonly kafkaLink?: OpenKafkaLink | undefined;
   /** Those that group.consumer.assignors names. */
   readonly assignors: readonly Assignor[];
   readonly configs: TopicConfigs;
@@ -532,6 +534,7 @@ export class ReplicaNode {
       nodeId: config['node.id'],
       image: () => follower.image,
       controller,
+      kafkaLink: this.options.kafkaLink,
     });
   }
 

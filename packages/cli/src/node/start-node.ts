@@ -24,6 +24,7 @@ import { createController } from '@barnabas/controller';
 import type { EdgeDefinition, MakeEdge } from '@barnabas/edge';
 import { createGateway } from '@barnabas/gateway';
 import type { Gateway, GatewayOptions } from '@barnabas/gateway';
+import { kafkaLink } from '@barnabas/kafka-source';
 import { LocalNetwork, NODE_HEADERS, createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
@@ -458,6 +459,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         openLogs: (options) => openLogDisks({ ...options, encrypt: encryption.encrypt }),
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
+        kafkaLink,
         ...remoteStoreOf(own, encryption),
       })),
     aliases: (own['advertised.listeners'] ?? []).map(formatAddress),

@@ -22,6 +22,7 @@ import type { MirrorController } from './link-keeper.js';
 import { MirrorMetrics } from './mirror-metrics.js';
 import { MirrorPartition } from './mirror-partition.js';
 import { SourceCluster } from './source-cluster.js';
+import type { OpenKafkaLink } from './source-cluster.js';
 import { promotedMirrorOf } from './ways-back.js';
 
 export interface MirrorsOptions {
@@ -34,6 +35,7 @@ export interface MirrorsOptions {
   readonly router: ClusterRouter;
   /** Of this broker's registration; undefined while there is none. */
   readonly brokerEpoch: () => number | undefined;
+  readonly kafkaLink?: OpenKafkaLink | undefined;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -153,11 +155,11 @@ export class Mirrors {
   #source(link: string): SourceCluster | undefined {
     const known = this.#sources.get(link);
     if (known !== undefined) return known;
-    const { image, environment, onFault } = this.#options;
+    const { image, environment, kafkaLink, onFault } = this.#options;
     const entries = image().configs.mirrors.get(link);
     if (entries === undefined || this.#unusable.get(link)?.entries === entries) return undefined;
     try {
-      const source = new SourceCluster({ link, entries, environment, onFault });
+      const source = new SourceCluster({ link, entries, environment, kafkaLink, onFault });
       this.#sources.set(link, source);
       this.#unusable.delete(link);
       return source;

@@ -1,17 +1,16 @@
 /**
  * One link's way to the other cluster: an ordinary client with the link's address and credentials, and the window and
  * the rate within which this broker fetches. A change of the link's configuration replaces it. To a cluster of Apache
- * Kafka the client speaks through services in this process (kafka/services.ts).
+ * Kafka the client speaks through services in this process, which the broker is given (`OpenKafkaLink`).
  */
 import { BarnabasClient, FetchSession } from '@barnabas/client';
 import type { ClusterRouter, MirrorsDescription, TopicDescription, Admin } from '@barnabas/client';
+import type { Timers } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { mirrorConfig } from '@barnabas/metadata';
 import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
-import type { Environment } from '@barnabas/rpc';
-import { kafkaLink } from './kafka/link.js';
-import type { KafkaLink } from './kafka/link.js';
+import type { Connector, Environment, SecuritySettings } from '@barnabas/rpc';
 import { TokenBucket } from '../replication/throttle.js';
 import { SourceEnds } from './source-ends.js';
 
@@ -23,11 +22,28 @@ export interface MirroredTopic {
   readonly mirror: TopicImage;
 }
 
+/** Stands in for a node of this project before the link's client. */
+interface KafkaLink {
+  /** Options of the client. */
+  readonly reached: { readonly bootstrap: string; readonly connector: Connector };
+  close(): void;
+}
+
+/** As `kafkaLink` of packages/kafka-source. Throws INVALID_CONFIG. */
+export type OpenKafkaLink = (options: {
+  readonly servers: string;
+  readonly clientId: string;
+  readonly security: SecuritySettings;
+  readonly timers: Timers;
+  readonly onFault: (fault: Error) => void;
+}) => KafkaLink;
+
 export interface SourceClusterOptions {
   readonly link: string;
   /** As the metadata log has them. */
   readonly entries: ReadonlyMap<string, string>;
   readonly environment: Environment;
+  readonly kafkaLink: OpenKafkaLink | undefined;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -48,7 +64,7 @@ export class SourceCluster {
   #clusterId = '';
 
   /** Throws INVALID_CONFIG: a file that is not there, for example. */
-  constructor({ link, entries, environment, onFault }: SourceClusterOptions) {
+  constructor({ link, entries, environment, kafkaLink = noKafkaLink, onFault }: SourceClusterOptions) {
     this.link = link;
     this.entries = entries;
     this.config = mirrorConfig.parse(Object.fromEntries(entries));
@@ -111,6 +127,12 @@ export class SourceCluster {
     await this.#client.close(0);
     this.#kafka?.close();
   }
+}
+
+function noKafkaLink(): never {
+  const why =
+    'this broker was made without a way to Apache Kafka: give createBroker the kafkaLink of @barnabas/kafka-source';
+  throw new BarnabasError('INVALID_CONFIG', why);
 }
 
 function securityOf(config: LinkConfig) {

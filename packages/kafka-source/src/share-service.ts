@@ -6,7 +6,6 @@
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
-import { PAGE_RECORDS } from '../../share/core/index.js';
 import type { KafkaCluster } from './cluster.js';
 import { kafkaError } from './connection.js';
 import { FIND_COORDINATOR } from './requests.js';
@@ -14,6 +13,8 @@ import { GROUP_TYPES, SHARE_COORDINATOR, SHARE_STARTS, SHARE_STATE } from './sha
 import type { KafkaShareBatch, KafkaShareStart } from './share-requests.js';
 
 const AVAILABLE = 0;
+/** Of a ShareGroupPage, as the API defines it. */
+const PAGE_RECORDS = 256;
 
 export function shareService(cluster: KafkaCluster): ServiceRegistration {
   return service(v1.ShareServiceDefinition, {
