@@ -3,13 +3,19 @@
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compiler } from './compiler.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const bin = (name) => path.join(root, 'node_modules', '.bin', name);
 
 const checks = {
-  types: ['the tests compile against the packages', bin('tsc'), '-p', 'tsconfig.test.json'],
-  lint: ['typed lint, and cores that stay pure', bin('eslint'), '.', '--max-warnings=0'],
+  types: ['the tests compile against the packages', process.execPath, compiler, '-b'],
+  lint: [
+    'typed lint, and cores that stay pure',
+    bin('oxlint'),
+    '--type-aware',
+    '--report-unused-disable-directives-severity=error',
+  ],
   imports: [
     'the import table of docs/architecture.md',
     bin('depcruise'),

@@ -4,9 +4,9 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compiler } from './compiler.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const compiler = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc');
 
 if (process.env.BARNABAS_SETUP === undefined) {
   if (fs.existsSync(compiler)) {

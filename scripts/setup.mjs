@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compiler } from './compiler.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const installStamp = path.join(root, 'node_modules', '.barnabas-install');
@@ -127,8 +128,8 @@ if (force || !ready()) {
       fs.writeFileSync(buildStamp, fingerprint);
     }
     if (force || (isProgram && read(typesStamp) !== fingerprint)) {
-      const compiler = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc');
-      run('checking types', process.execPath, [compiler, '-b']);
+      // The programs of test/ and all that they use. Jest's tests are checked by `npm run check`.
+      run('checking types', process.execPath, [compiler, '-b', 'test']);
       fs.writeFileSync(typesStamp, fingerprint);
     }
   });

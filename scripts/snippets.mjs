@@ -10,6 +10,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compiler } from './compiler.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = path.join(root, '.cache', 'snippets');
@@ -105,7 +106,7 @@ function programOf(language, text, name) {
   }
   fs.writeFileSync(path.join(folder, 'main.mts'), text);
   const options = '--ignoreConfig --strict --module nodenext --target es2022 --skipLibCheck';
-  return `cd ${folder} && node ${root}/node_modules/typescript/bin/tsc ${options} main.mts >&2 && node main.mjs`;
+  return `cd ${folder} && node ${compiler} ${options} main.mts >&2 && node main.mjs`;
 }
 
 /**
@@ -150,7 +151,6 @@ async function compiles(page) {
     '--pretty',
     'false',
   ];
-  const compiler = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc');
   const { stdout } = spawnSync(process.execPath, [compiler, ...options, ...names], { cwd: folder, encoding: 'utf8' });
   const errors = stdout.split('\n').filter((line) => /error TS(?!2304|2552|18004)/.test(line));
   if (names.length === 0 || errors.length > 0) fail(`${page} does not compile`, errors.join('\n'));

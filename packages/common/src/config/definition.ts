@@ -45,7 +45,7 @@ export function key<T>(
 }
 
 // Keys of different value types in one table; nothing but the key's own type reads or writes its values.
-// eslint-disable-next-line @typescript-eslint/no-explicit-any
+// oxlint-disable-next-line typescript/no-explicit-any
 type AnyKey = ConfigKey<any>;
 export type ConfigKeys = Readonly<Record<string, AnyKey>>;
 
