@@ -86,7 +86,13 @@ const core = {
 const edges = {
   ...nodeEdges,
   'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
-  'packages/kafka-source': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
+  'packages/kafka-source': [
+    'packages/kafka/src/messages',
+    'packages/common',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/metadata',
+  ],
   'packages/state/src/core': ['packages/common', 'packages/protocol', 'packages/metadata', 'packages/client'],
   'packages/state': [
     'packages/state/src/core',

@@ -5,11 +5,13 @@
 import { formatAddress } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
 import type { Timers } from '@barnabas/common';
+import type { MetadataResponse } from '@barnabas/kafka/messages';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import type { KafkaApi } from './api.js';
 import { KafkaConnection, kafkaError } from './connection.js';
 import type { KafkaSecurity } from './connection.js';
-import { METADATA } from './requests.js';
-import type { KafkaApi, KafkaMetadata, KafkaPlace } from './requests.js';
+import { FIND_COORDINATOR, METADATA } from './requests.js';
+import type { KafkaPlace, KafkaPlaceAnswer } from './requests.js';
 
 export interface KafkaClusterOptions {
   readonly bootstrap: readonly Address[];
@@ -37,19 +39,16 @@ export class KafkaCluster {
   }
 
   /** Of some topics, or of all; from whichever broker answers. */
-  async metadata(topics: readonly string[] | undefined): Promise<KafkaMetadata> {
-    const metadata = await this.any(METADATA, { topics });
+  async metadata(topics: readonly string[] | undefined): Promise<MetadataResponse> {
+    const asked = topics?.map((name) => ({ name })) ?? null;
+    const metadata = await this.any(METADATA, { topics: asked, allowAutoTopicCreation: false });
     // Brokers that are gone are not asked for groups any more.
     this.#addresses.clear();
-    for (const { id, host, port } of metadata.brokers) this.#addresses.set(id, { host, port });
+    for (const { nodeId, host, port } of metadata.brokers) this.#addresses.set(nodeId, { host, port });
     for (const { name, partitions } of metadata.topics) {
-      for (const { partition, leader } of partitions) this.#leaders.set(`${partition}/${name}`, leader);
+      for (const { partitionIndex, leaderId } of partitions) this.#leaders.set(`${partitionIndex}/${name}`, leaderId);
     }
     return metadata;
-  }
-
-  get brokers(): Iterable<number> {
-    return this.#addresses.keys();
   }
 
   async any<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
@@ -81,6 +80,19 @@ export class KafkaCluster {
     return this.#connection(address, purpose).call(api, request);
   }
 
+  /** Asks every broker that the cluster has now. */
+  async all<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res[]> {
+    const { brokers } = await this.metadata([]);
+    return Promise.all(brokers.map(({ nodeId }) => this.at(nodeId, api, request)));
+  }
+
+  /** Asks the coordinator of a group. */
+  async coordinator<Req, Res>(groupId: string, api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
+    const { errorCode, nodeId } = await this.any(FIND_COORDINATOR, { key: groupId });
+    if (errorCode !== 0) throw kafkaError(errorCode, `the coordinator of group ${groupId}`);
+    return this.at(nodeId, api, request);
+  }
+
   /** The leader of a partition; throws LEADER_NOT_AVAILABLE. */
   async leader({ topic, partition }: KafkaPlace): Promise<number> {
     const key = `${partition}/${topic}`;
@@ -100,7 +112,7 @@ export class KafkaCluster {
   }
 
   /** Asks the leaders, each once; answers in the order of the questions, and errors in their places. */
-  async leaders<Req extends KafkaPlace, Res extends KafkaPlace & { readonly error: number }>(
+  async leaders<Req extends KafkaPlace, Res extends KafkaPlaceAnswer>(
     api: KafkaApi<readonly Req[], readonly Res[]>,
     questions: readonly Req[],
   ): Promise<readonly (Res | BarnabasError)[]> {
@@ -136,16 +148,13 @@ export class KafkaCluster {
     this.#connections.clear();
   }
 
-  #answerTo<Res extends KafkaPlace & { readonly error: number }>(
-    question: KafkaPlace,
-    results: readonly Res[],
-  ): Res | BarnabasError {
+  #answerTo<Res extends KafkaPlaceAnswer>(question: KafkaPlace, results: readonly Res[]): Res | BarnabasError {
     const { topic, partition } = question;
     const result = results.find((one) => one.topic === topic && one.partition === partition);
     if (result === undefined) return notAnswered(question);
-    if (result.error === 0) return result;
+    if (result.errorCode === 0) return result;
     this.forget(question);
-    return kafkaError(result.error, `partition ${partition} of ${topic} in the Kafka cluster`);
+    return kafkaError(result.errorCode, `partition ${partition} of ${topic} in the Kafka cluster`);
   }
 
   #connection(address: Address, purpose: Purpose): KafkaConnection {

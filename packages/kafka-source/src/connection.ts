@@ -6,11 +6,10 @@ import { connect as connectPlain } from 'node:net';
 import type { Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import type { Timer, Timers } from '@barnabas/common';
-import { BarnabasError, errorNameOf, toBarnabasError } from '@barnabas/protocol';
+import { BarnabasError, KafkaReader, KafkaWriter, errorNameOf, toBarnabasError } from '@barnabas/protocol';
 import { ScramClient, isScramMechanism } from '@barnabas/rpc';
+import type { KafkaApi } from './api.js';
 import { API_VERSIONS, METADATA, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './requests.js';
-import type { KafkaApi } from './requests.js';
-import { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 
 /** How brokers are reached, from the configuration of the link. */
 export interface KafkaSecurity {
@@ -97,8 +96,8 @@ export class KafkaConnection {
 
   async #begin(): Promise<void> {
     try {
-      const { ranges } = await this.#ask(API_VERSIONS, undefined);
-      this.#versions = new Map(ranges.map(({ key, max }) => [key, max]));
+      const { apiKeys } = await this.#ask(API_VERSIONS, {});
+      this.#versions = new Map(apiKeys.map(({ apiKey, maxVersion }) => [apiKey, maxVersion]));
       if ((this.#versions.get(METADATA.key) ?? -1) < METADATA.version) {
         throw new BarnabasError(
           'UNSUPPORTED_VERSION',
@@ -117,8 +116,8 @@ export class KafkaConnection {
     const { login } = this.#options.security;
     if (login === undefined) return;
     const { mechanism, username, secret } = login;
-    const { error, mechanisms } = await this.#ask(SASL_HANDSHAKE, mechanism);
-    if (error !== 0) {
+    const { errorCode, mechanisms } = await this.#ask(SASL_HANDSHAKE, { mechanism });
+    if (errorCode !== 0) {
       const text = `the Kafka cluster takes ${mechanisms.join(', ')}, not ${mechanism}`;
       throw new BarnabasError('UNSUPPORTED_SASL_MECHANISM', text);
     }
@@ -134,9 +133,9 @@ export class KafkaConnection {
   }
 
   async #authenticate(text: string): Promise<string> {
-    const { error, message, bytes } = await this.#ask(SASL_AUTHENTICATE, Buffer.from(text, 'utf8'));
-    if (error !== 0) throw kafkaError(error, message === '' ? 'the credentials are wrong' : message);
-    return bytes.toString('utf8');
+    const { errorCode, errorMessage, authBytes } = await this.#ask(SASL_AUTHENTICATE, { authBytes: Buffer.from(text) });
+    if (errorCode !== 0) throw kafkaError(errorCode, errorMessage || 'the credentials are wrong');
+    return authBytes.toString('utf8');
   }
 
   async #ask<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
@@ -144,7 +143,7 @@ export class KafkaConnection {
     const { clientId, timers, timeoutMs } = this.#options;
     const id = this.#nextId++;
     const header = new KafkaWriter().int16(api.key).int16(api.version).int32(id).string(clientId);
-    if (api.isFlexible === true) header.tags();
+    if (api.isFlexible) header.tags();
     const message = header.raw(api.encode(request)).build();
     const answer = await new Promise<Buffer>((resolve, reject) => {
       const timer = timers.after(timeoutMs, () => this.#fail(`${api.name} was not answered within ${timeoutMs} ms`));
@@ -154,7 +153,7 @@ export class KafkaConnection {
     const reader = new KafkaReader(answer);
     if (reader.int32() !== id)
       throw new BarnabasError('CORRUPT_MESSAGE', `another answer came than that to ${api.name}`);
-    if (api.isFlexible === true) reader.tags();
+    if (api.isFlexible) reader.tags();
     return api.decode(reader);
   }
 

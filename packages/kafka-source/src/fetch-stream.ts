@@ -136,8 +136,8 @@ export class KafkaFetchStream {
     let used = 0;
     try {
       const request = { maxWaitMs: MAX_WAIT_MS, maxBytes, partitions: readings.map((reading) => ({ ...reading })) };
-      const { error, partitions } = await this.cluster.at(leader, FETCH, request, 'fetches');
-      if (error !== 0) throw kafkaError(error, `broker ${leader} of the Kafka cluster`);
+      const { errorCode, partitions } = await this.cluster.at(leader, FETCH, request, 'fetches');
+      if (errorCode !== 0) throw kafkaError(errorCode, `broker ${leader} of the Kafka cluster`);
       for (const fetched of partitions) {
         const reading = readings.find(
           ({ topic, partition }) => topic === fetched.topic && partition === fetched.partition,
@@ -161,12 +161,15 @@ export class KafkaFetchStream {
   /** Returns how many bytes of credit it took. */
   #deliver(reading: Reading, fetched: KafkaFetched): number {
     if (!this.#readings.has(reading.id)) return 0;
-    const { error, highWatermark, lastStableOffset, logStartOffset } = fetched;
-    if (error !== 0) {
-      this.#lose(reading, kafkaError(error, `partition ${reading.partition} of ${reading.topic} in the Kafka cluster`));
+    const { errorCode, highWatermark, lastStableOffset, logStartOffset } = fetched;
+    if (errorCode !== 0) {
+      this.#lose(
+        reading,
+        kafkaError(errorCode, `partition ${reading.partition} of ${reading.topic} in the Kafka cluster`),
+      );
       return 0;
     }
-    const batches = wholeBatches(fetched.records);
+    const batches = wholeBatches(fetched.records ?? Buffer.alloc(0));
     const last = [...splitBatches(batches)].at(-1)?.header;
     reading.offset = last === undefined ? reading.offset : last.lastOffset + 1;
     const state = `${highWatermark} ${logStartOffset}`;

@@ -2,10 +2,9 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, KafkaReader } from '@barnabas/protocol';
+import type { KafkaApi } from './api.js';
 import * as requests from './requests.js';
-import type { KafkaApi } from './requests.js';
-import { KafkaReader } from '@barnabas/protocol';
 
 const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/answers.json'), 'utf8')) as Record<
   string,
@@ -20,7 +19,7 @@ test.each(APIS.map((api) => [api.name, api] as const))('%s', (name, { decode, is
   const random = new SeededRandom(7);
   const read = (bytes: Buffer): void => {
     const reader = new KafkaReader(bytes);
-    if (isFlexible === true) reader.tags();
+    if (isFlexible) reader.tags();
     decode(reader);
   };
   expect(() => read(whole)).not.toThrow();

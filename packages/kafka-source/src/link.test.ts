@@ -138,11 +138,12 @@ test('a broker that does not answer costs no question after the first', async ()
   const time = new VirtualTime();
   const options = { clientId: 'mirror', security: {}, timers: time };
   const cluster = new KafkaCluster({ ...options, bootstrap: [place(silent), place(server)] });
-  const first = cluster.any(LIST_GROUPS, undefined);
+  const billing = expect.objectContaining({ groupId: 'billing' });
+  const first = cluster.any(LIST_GROUPS, {});
   time.advance(10_000);
-  expect((await first).groupIds).toContain('billing');
+  expect((await first).groups).toContainEqual(billing);
   // No time passes any more.
-  expect((await cluster.any(LIST_GROUPS, undefined)).groupIds).toContain('billing');
+  expect((await cluster.any(LIST_GROUPS, {})).groups).toContainEqual(billing);
   cluster.close();
   silent.close();
 });

@@ -2,6 +2,7 @@
  * An Apache Kafka cluster as one node of this project, as far as a mirror asks: the client of a link talks to these services
  * in its own process, and cannot tell the difference. What Kafka has no word for is refused with UNSUPPORTED_VERSION.
  */
+import type { MetadataResponse } from '@barnabas/kafka/messages';
 import { topicConfig } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
@@ -11,16 +12,14 @@ import { kafkaError } from './connection.js';
 import { KafkaFetchStream } from './fetch-stream.js';
 import { shareService } from './share-service.js';
 import {
-  COMMITTED,
+  DESCRIBE_ACLS,
+  DESCRIBE_CONFIGS,
   EARLIEST,
-  FIND_COORDINATOR,
   LATEST,
   LIST_GROUPS,
   LIST_OFFSETS,
-  TOPIC_RULES,
-  TOPIC_SETTINGS,
+  OFFSET_FETCH,
 } from './requests.js';
-import type { KafkaMetadata, KafkaRule, KafkaTopic } from './requests.js';
 
 /** Under which the services are registered: every broker of the cluster has it. */
 export const KAFKA_ADDRESS = { host: 'kafka.link', port: 9092 };
@@ -29,6 +28,8 @@ export const KAFKA_ADDRESS = { host: 'kafka.link', port: 9092 };
 const NOT_COPIED = /^(remote\.|local\.retention\.)/;
 const SECURITY_DISABLED = 54;
 const UNKNOWN_TOPIC = 3;
+const TOPIC_RESOURCE = 2;
+const SET_ON_THE_TOPIC = 1;
 
 export function kafkaServices(cluster: KafkaCluster, onFault: (fault: Error) => void): readonly ServiceRegistration[] {
   return [
@@ -58,9 +59,9 @@ export function kafkaServices(cluster: KafkaCluster, onFault: (fault: Error) => 
 function metadataService(cluster: KafkaCluster): ServiceRegistration {
   // Later answers are newer: Kafka numbers them not.
   let answers = 0;
-  const head = ({ clusterId, controllerId, brokers }: KafkaMetadata) => {
-    const known = brokers.map(({ id }) => v1.Broker.create({ id, ...KAFKA_ADDRESS }));
-    return { clusterId, controllerId, brokers: known, metadataOffset: ++answers };
+  const head = ({ clusterId, controllerId, brokers }: MetadataResponse) => {
+    const known = brokers.map(({ nodeId }) => v1.Broker.create({ id: nodeId, ...KAFKA_ADDRESS }));
+    return { clusterId: clusterId ?? '', controllerId, brokers: known, metadataOffset: ++answers };
   };
   return service(v1.MetadataServiceDefinition, {
     ...refuseAll(v1.MetadataServiceDefinition),
@@ -73,18 +74,24 @@ function metadataService(cluster: KafkaCluster): ServiceRegistration {
   });
 }
 
-function topicOf({ error, name, topicId, isInternal, partitions }: KafkaTopic): v1.Topic {
-  if (error !== 0) {
-    const reason = error === UNKNOWN_TOPIC ? `topic ${name} does not exist in the Kafka cluster` : `topic ${name}`;
-    return v1.Topic.create({ name, error: errorToProto(kafkaError(error, reason)) });
+function topicOf(topic: MetadataResponse['topics'][number]): v1.Topic {
+  const { errorCode, topicId, isInternal } = topic;
+  const name = topic.name ?? '';
+  if (errorCode !== 0) {
+    const reason = errorCode === UNKNOWN_TOPIC ? `topic ${name} does not exist in the Kafka cluster` : `topic ${name}`;
+    return v1.Topic.create({ name, error: errorToProto(kafkaError(errorCode, reason)) });
   }
-  const sorted = [...partitions].sort((one, other) => one.partition - other.partition);
-  return v1.Topic.create({
-    name,
-    topicId,
-    internal: isInternal,
-    partitions: sorted.map((one) => v1.Partition.create({ ...one, replicas: [...one.replicas], isr: [...one.isr] })),
-  });
+  const partitions = topic.partitions.map((one) =>
+    v1.Partition.create({
+      partition: one.partitionIndex,
+      leader: one.leaderId,
+      leaderEpoch: one.leaderEpoch,
+      replicas: [...one.replicaNodes],
+      isr: [...one.isrNodes],
+    }),
+  );
+  partitions.sort((one, other) => one.partition - other.partition);
+  return v1.Topic.create({ name, topicId, internal: isInternal, partitions });
 }
 
 async function listOffsets(
@@ -126,27 +133,28 @@ function groupService(cluster: KafkaCluster): ServiceRegistration {
   return service(v1.GroupServiceDefinition, {
     ...refuseAll(v1.GroupServiceDefinition),
     listGroups: async () => {
-      await cluster.metadata([]);
-      const lists = await Promise.all([...cluster.brokers].map((id) => cluster.at(id, LIST_GROUPS, undefined)));
-      const failure = lists.find(({ error }) => error !== 0);
-      const groupIds = new Set(lists.flatMap((list) => list.groupIds));
+      const lists = await cluster.all(LIST_GROUPS, {});
+      const failure = lists.find(({ errorCode }) => errorCode !== 0);
+      const groupIds = new Set(lists.flatMap(({ groups }) => groups.map(({ groupId }) => groupId)));
       return {
         groups: [...groupIds].sort().map((groupId) => v1.ListedGroup.create({ groupId })),
-        errors: failure === undefined ? [] : [errorToProto(kafkaError(failure.error, 'groups of the Kafka cluster'))],
+        errors:
+          failure === undefined ? [] : [errorToProto(kafkaError(failure.errorCode, 'groups of the Kafka cluster'))],
       };
     },
     fetchOffsets: async ({ groupId }) => {
-      const coordinator = await cluster.any(FIND_COORDINATOR, groupId);
-      if (coordinator.error !== 0) throw kafkaError(coordinator.error, `the coordinator of group ${groupId}`);
-      const { error, offsets } = await cluster.at(coordinator.brokerId, COMMITTED, groupId);
-      if (error !== 0) throw kafkaError(error, `committed offsets of group ${groupId}`);
-      const committed = offsets.filter((one) => one.error === 0 && one.offset >= 0);
+      // Without topics: all that the group has committed.
+      const answer = await cluster.coordinator(groupId, OFFSET_FETCH, { groupId, topics: null });
+      if (answer.errorCode !== 0) throw kafkaError(answer.errorCode, `committed offsets of group ${groupId}`);
+      const committed = answer.topics
+        .flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, topic: name })))
+        .filter(({ errorCode, committedOffset }) => errorCode === 0 && committedOffset >= 0);
       const { topics } = await cluster.metadata([...new Set(committed.map(({ topic }) => topic))]);
       const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
       return v1.FetchOffsetsResponse.create({
-        offsets: committed.map(({ topic, partition, offset, metadata }) => {
+        offsets: committed.map(({ topic, partitionIndex: partition, committedOffset: offset, metadata }) => {
           const place = { topic, topicId: ids.get(topic) ?? '', partition };
-          return v1.FetchedOffset.create({ partition: place, offset, metadata, leaderEpoch: -1 });
+          return v1.FetchedOffset.create({ partition: place, offset, metadata: metadata ?? '', leaderEpoch: -1 });
         }),
       });
     },
@@ -158,19 +166,24 @@ async function describeTopics(
   resources: readonly v1.ConfigResource[],
 ): Promise<v1.DescribeConfigsResult[]> {
   const known = new Set<string>(topicConfig.names);
-  const described = await cluster.any(
-    TOPIC_SETTINGS,
-    resources.map(({ name }) => name),
-  );
+  const { results } = await cluster.any(DESCRIBE_CONFIGS, {
+    resources: resources.map(({ name }) => ({
+      resourceType: TOPIC_RESOURCE,
+      resourceName: name,
+      configurationKeys: null,
+    })),
+  });
   return resources.map((resource): v1.DescribeConfigsResult => {
-    const found = described.find(({ topic }) => topic === resource.name);
-    const error = found?.error ?? UNKNOWN_TOPIC;
+    const found = results.find(({ resourceName }) => resourceName === resource.name);
+    const error = found?.errorCode ?? UNKNOWN_TOPIC;
     if (found === undefined || error !== 0) {
       return { resource, entries: [], error: errorToProto(kafkaError(error, `settings of topic ${resource.name}`)) };
     }
-    const copied = [...found.settings].filter(([key]) => known.has(key) && !NOT_COPIED.test(key));
-    const entries = copied.map(([key, value]) =>
-      v1.ConfigEntry.create({ key, value, source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG }),
+    const copied = found.configs.filter(
+      ({ name, configSource }) => configSource === SET_ON_THE_TOPIC && known.has(name) && !NOT_COPIED.test(name),
+    );
+    const entries = copied.map(({ name, value }) =>
+      v1.ConfigEntry.create({ key: name, value: value ?? '', source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG }),
     );
     return { resource, entries, error: undefined };
   });
@@ -189,17 +202,27 @@ const OPERATIONS: Readonly<Record<number, string>> = {
   11: 'ALTER_CONFIGS',
 };
 const ALLOW = 3;
+const ANY = 1;
+const ALL_TOPIC_RULES = {
+  resourceTypeFilter: TOPIC_RESOURCE,
+  resourceNameFilter: null,
+  patternTypeFilter: ANY,
+  principalFilter: null,
+  hostFilter: null,
+  operation: ANY,
+  permissionType: ANY,
+};
 
 async function topicRules(cluster: KafkaCluster): Promise<v1.AccessRule[]> {
-  const { error, rules } = await cluster.any(TOPIC_RULES, undefined);
-  if (error === SECURITY_DISABLED) return [];
-  if (error !== 0) throw kafkaError(error, 'access rules of the Kafka cluster');
-  return rules.flatMap((rule: KafkaRule) => {
+  const { errorCode, resources } = await cluster.any(DESCRIBE_ACLS, ALL_TOPIC_RULES);
+  if (errorCode === SECURITY_DISABLED) return [];
+  if (errorCode !== 0) throw kafkaError(errorCode, 'access rules of the Kafka cluster');
+  const rules = resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
+  return rules.flatMap((rule) => {
     const [patternType, operation] = [PATTERN_TYPES[rule.patternType], OPERATIONS[rule.operation]];
     if (patternType === undefined || operation === undefined) return [];
-    const { topic: resourceName, principal, host, permission } = rule;
-    return [
-      { resourceType: 'TOPIC', patternType, resourceName, principal, host, operation, allow: permission === ALLOW },
-    ];
+    const { resourceName, principal, host } = rule;
+    const allow = rule.permissionType === ALLOW;
+    return [{ resourceType: 'TOPIC', patternType, resourceName, principal, host, operation, allow }];
   });
 }

@@ -8,29 +8,32 @@ const answer = (hex: string) => new KafkaReader(Buffer.from(hex, 'hex'));
 
 test('answers of Kafka are understood', () => {
   const groups = answer('00000000000002087061636b65727306736861726506456d7074790673686172650000');
-  expect(GROUP_TYPES.decode(groups)).toEqual({ error: 0, groups: [{ groupId: 'packers', type: 'share' }] });
+  expect(GROUP_TYPES.decode(groups)).toMatchObject({
+    errorCode: 0,
+    groups: [{ groupId: 'packers', groupType: 'share' }],
+  });
   const starts = answer(
     '0000000002087061636b65727302056a6f62734200a281701e43a0b052d4aa1618754a020000000000000000000000050000000000000000000000000000',
   );
-  const start = { topic: 'jobs', topicId, partition: 0, startOffset: 5, leaderEpoch: 0, error: 0 };
-  expect(SHARE_STARTS.decode(starts)).toEqual({ error: 0, starts: [start] });
+  const start = { topic: 'jobs', topicId, partition: 0, startOffset: 5, leaderEpoch: 0, errorCode: 0 };
+  expect(SHARE_STARTS.decode(starts)).toMatchObject({ errorCode: 0, starts: [start] });
   const coordinator = answer(
     '0000000002217061636b6572733a516743696758416551364377557453714668683153673a30000000010a3132372e302e302e31000079740000010000',
   );
-  expect(SHARE_COORDINATOR.decode(coordinator)).toEqual({ error: 0, brokerId: 1 });
+  expect(SHARE_COORDINATOR.decode(coordinator)).toMatchObject({ errorCode: 0, nodeId: 1 });
   const state = answer(
     '024200a281701e43a0b052d4aa1618754a0200000000000000000000020000000000000005020000000000000005000000000000001300000300000000',
   );
-  const batches = [{ firstOffset: 5, lastOffset: 19, state: 0, deliveries: 3 }];
-  expect(SHARE_STATE.decode(state)).toEqual({ error: 0, startOffset: 5, batches });
+  const stateBatches = [{ firstOffset: 5, lastOffset: 19, deliveryState: 0, deliveryCount: 3 }];
+  expect(SHARE_STATE.decode(state)).toMatchObject({ errorCode: 0, startOffset: 5, stateBatches });
 });
 
 test('ranges of records become pages', () => {
   const pages = pagesOf([
-    { firstOffset: 254, lastOffset: 257, state: 2, deliveries: 1 },
-    { firstOffset: 258, lastOffset: 258, state: 0, deliveries: 3 },
-    { firstOffset: 259, lastOffset: 259, state: 4, deliveries: 5 },
-    { firstOffset: 260, lastOffset: 260, state: 0, deliveries: 0 },
+    { firstOffset: 254, lastOffset: 257, deliveryState: 2, deliveryCount: 1 },
+    { firstOffset: 258, lastOffset: 258, deliveryState: 0, deliveryCount: 3 },
+    { firstOffset: 259, lastOffset: 259, deliveryState: 4, deliveryCount: 5 },
+    { firstOffset: 260, lastOffset: 260, deliveryState: 0, deliveryCount: 0 },
   ]);
   expect(pages.map(({ page, finished }) => [page, finished[0], finished[31]])).toEqual([
     [0, 0, 0b1100_0000],

@@ -8,7 +8,6 @@ import { refuseAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { KafkaCluster } from './cluster.js';
 import { kafkaError } from './connection.js';
-import { FIND_COORDINATOR } from './requests.js';
 import { GROUP_TYPES, SHARE_COORDINATOR, SHARE_STARTS, SHARE_STATE } from './share-requests.js';
 import type { KafkaShareBatch, KafkaShareStart } from './share-requests.js';
 
@@ -20,13 +19,15 @@ export function shareService(cluster: KafkaCluster): ServiceRegistration {
   return service(v1.ShareServiceDefinition, {
     ...refuseAll(v1.ShareServiceDefinition),
     listShareGroups: async () => {
-      await cluster.metadata([]);
-      const lists = await Promise.all([...cluster.brokers].map((id) => cluster.at(id, GROUP_TYPES, undefined)));
-      const failure = lists.find(({ error }) => error !== 0);
-      const groupIds = lists.flatMap(({ groups }) => groups.filter(({ type }) => type === 'share'));
+      const lists = await cluster.all(GROUP_TYPES, {});
+      const failure = lists.find(({ errorCode }) => errorCode !== 0);
+      const shared = lists.flatMap(({ groups }) =>
+        groups.filter(({ groupType }) => groupType.toLowerCase() === 'share'),
+      );
       return {
-        groups: groupIds.map(({ groupId }) => ({ groupId, consumers: 0 })),
-        errors: failure === undefined ? [] : [errorToProto(kafkaError(failure.error, 'groups of the Kafka cluster'))],
+        groups: shared.map(({ groupId }) => ({ groupId, consumers: 0 })),
+        errors:
+          failure === undefined ? [] : [errorToProto(kafkaError(failure.errorCode, 'groups of the Kafka cluster'))],
       };
     },
     readShareGroupState: async ({ groupId }) => {
@@ -40,11 +41,9 @@ export function shareService(cluster: KafkaCluster): ServiceRegistration {
 }
 
 async function stateOf(cluster: KafkaCluster, groupId: string): Promise<v1.ShareGroupState> {
-  const coordinator = await cluster.any(FIND_COORDINATOR, groupId);
-  if (coordinator.error !== 0) throw kafkaError(coordinator.error, `the coordinator of group ${groupId}`);
-  const { error, starts } = await cluster.at(coordinator.brokerId, SHARE_STARTS, groupId);
-  if (error !== 0) throw kafkaError(error, `share group ${groupId}`);
-  const begun = starts.filter((one) => one.error === 0 && one.startOffset >= 0);
+  const { errorCode, starts } = await cluster.coordinator(groupId, SHARE_STARTS, groupId);
+  if (errorCode !== 0) throw kafkaError(errorCode, `share group ${groupId}`);
+  const begun = starts.filter((one) => one.errorCode === 0 && one.startOffset >= 0);
   return v1.ShareGroupState.create({
     groupId,
     partitions: await Promise.all(begun.map((start) => partitionOf(cluster, groupId, start))),
@@ -56,25 +55,26 @@ async function partitionOf(cluster: KafkaCluster, groupId: string, start: KafkaS
   const place = { groupId, topicId, partition };
   const coordinator = await cluster.any(SHARE_COORDINATOR, place);
   const state =
-    coordinator.error === 0
-      ? await cluster.at(coordinator.brokerId, SHARE_STATE, { ...place, leaderEpoch })
+    coordinator.errorCode === 0
+      ? await cluster.at(coordinator.nodeId, SHARE_STATE, { ...place, leaderEpoch })
       : coordinator;
-  const failure = state.error === 0 ? undefined : kafkaError(state.error, `the state of share group ${groupId}`);
+  const failure =
+    state.errorCode === 0 ? undefined : kafkaError(state.errorCode, `the state of share group ${groupId}`);
   if (failure !== undefined && failure.errorName !== 'CLUSTER_AUTHORIZATION_FAILED') throw failure;
-  const { startOffset, batches } = 'batches' in state && state.error === 0 ? state : { startOffset: -1, batches: [] };
+  const known = 'stateBatches' in state && failure === undefined ? state : undefined;
   return v1.ShareGroupPartitionState.create({
     topic,
     topicId,
     partition,
-    startOffset: Math.max(start.startOffset, startOffset),
-    pages: pagesOf(batches),
+    startOffset: Math.max(start.startOffset, known?.startOffset ?? -1),
+    pages: pagesOf(known?.stateBatches ?? []),
   });
 }
 
 /** Bits and deliveries by page, from Kafka's ranges of records. */
 export function pagesOf(batches: readonly KafkaShareBatch[]): v1.ShareGroupPage[] {
   const pages = new Map<number, v1.ShareGroupPage>();
-  for (const { firstOffset, lastOffset, state, deliveries } of batches) {
+  for (const { firstOffset, lastOffset, deliveryState, deliveryCount: deliveries } of batches) {
     if (firstOffset < 0 || lastOffset - firstOffset > MAX_BATCH_RECORDS) {
       throw new BarnabasError('CORRUPT_MESSAGE', `a share group has a batch from ${firstOffset} to ${lastOffset}`);
     }
@@ -83,7 +83,8 @@ export function pagesOf(batches: readonly KafkaShareBatch[]): v1.ShareGroupPage[
       const index = offset % PAGE_RECORDS;
       const page = pages.get(number) ?? { page: number, finished: Buffer.alloc(PAGE_RECORDS / 8), tries: [] };
       pages.set(number, page);
-      if (state !== AVAILABLE) page.finished[index >> 3] = (page.finished[index >> 3] ?? 0) | (1 << (index & 7));
+      if (deliveryState !== AVAILABLE)
+        page.finished[index >> 3] = (page.finished[index >> 3] ?? 0) | (1 << (index & 7));
       else if (deliveries > 0) page.tries.push({ index, deliveries, dueMs: 0, deadReason: '' });
     }
   }
