@@ -12,7 +12,7 @@
 import { hostname } from 'node:os';
 import { gatewayConfig } from '@barnabas/gateway';
 import type { Gateway, GatewayConfig, GatewaySet } from '@barnabas/gateway';
-import { KafkaListener, knownGateways, knownMetadata } from '@barnabas/kafka';
+import type { KafkaListener, knownGateways } from '@barnabas/kafka';
 import { KAFKA_ENDPOINT } from '@barnabas/metadata';
 import type { MetadataSource } from '@barnabas/metadata';
 import { accessOf, LocalServer } from '@barnabas/metadata/service';
@@ -36,6 +36,9 @@ interface Endpoint {
   readonly host: string;
   readonly port: number;
 }
+
+/** Loaded only by a node that has the port. */
+const kafkaCode = () => import('@barnabas/kafka');
 
 export class KafkaPort {
   #listener: KafkaListener | undefined;
@@ -61,6 +64,7 @@ export class KafkaPort {
     const { config, environment, security } = this.parts;
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     if (listener === null) return;
+    const { KafkaListener } = await kafkaCode();
     const others = this.#others;
     this.#access = { ...accessOf(security.callerAccess(others)), ...security.kafkaAccess(listener, others) };
     const kafka = new KafkaListener({
@@ -98,6 +102,7 @@ export class KafkaPort {
   async serve(roles: { readonly gateway?: Gateway; readonly broker?: Role }, source: MetadataSource): Promise<void> {
     if (this.#listener === undefined) return;
     const { config, environment, security, innerGateway } = this.parts;
+    const { knownMetadata } = await kafkaCode();
     const { broker } = roles;
     let { gateway } = roles;
     if (gateway === undefined) {
@@ -144,7 +149,7 @@ export class KafkaPort {
     const set = gateway.setOf({ set: name, address });
     this.#set = set;
     await set.join();
-    return knownGateways(address, () => set.alive);
+    return (await kafkaCode()).knownGateways(address, () => set.alive);
   }
 
   /** Listeners whose logins hold here too. */

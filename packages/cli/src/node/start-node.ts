@@ -24,7 +24,7 @@ import { createController } from '@barnabas/controller';
 import type { EdgeDefinition, MakeEdge } from '@barnabas/edge';
 import { createGateway } from '@barnabas/gateway';
 import type { Gateway, GatewayOptions } from '@barnabas/gateway';
-import { kafkaLink } from '@barnabas/kafka-source';
+import type * as KafkaSource from '@barnabas/kafka-source';
 import { LocalNetwork, NODE_HEADERS, createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
@@ -465,6 +465,10 @@ function brokerSetup(parts: NodeParts): RoleSetup {
     aliases: (own['advertised.listeners'] ?? []).map(formatAddress),
   };
 }
+
+/** Most brokers mirror no Kafka cluster: its code is loaded with the first link to one. */
+const kafkaLink: typeof KafkaSource.kafkaLink = (options) =>
+  (require('@barnabas/kafka-source') as typeof KafkaSource).kafkaLink(options);
 
 /** They listen themselves, and roles of this process call them as those of any other node do. */
 function brokersSetup(brokers: MachineBrokers): RoleSetup {
