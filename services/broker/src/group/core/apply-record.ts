@@ -7,11 +7,11 @@
  * stands at the end is the same (docs/protocols/groups.md, section 3).
  */
 import { unreachable } from '@barnabas/common';
-import type { internal } from '@barnabas/protocol';
 import { fromOwnedTopicPartitions, fromTopicPartitions, partitionKey } from '../../coordinator/core/partition-key.js';
 import type { OwnedPartitions } from '../../coordinator/core/partition-key.js';
 import { emptyGroup } from './group-image.js';
 import type { GroupImage, MemberImage } from './group-image.js';
+import { memberValue } from './member-records.js';
 import { memberStateFrom } from './member-state.js';
 import type { GroupRecord } from './record.js';
 import { applyStreamsRecord } from './streams/apply-streams-record.js';
@@ -94,7 +94,7 @@ function applyCurrentAssignment(group: GroupImage, { key, value }: RecordOfType<
   const before = group.members.get(key.memberId);
   if (value === undefined) {
     if (before === undefined) return group;
-    const after = { ...unassigned(key.memberId), ...describedBy(before) };
+    const after = { ...unassigned(key.memberId), ...memberValue(before) };
     return { ...group, members: group.members.set(key.memberId, after), owners: withoutOwner(group.owners, before) };
   }
   const member: MemberImage = {
@@ -144,24 +144,6 @@ function unassigned(id: string): MemberImage {
     assigned: new Map(),
     pendingRevocation: new Map(),
     assignmentVersion: 0,
-  };
-}
-
-function describedBy(member: MemberImage): internal.GroupMemberValue {
-  const { instanceId, rackId, clientId, clientHost, topicNames, topicPattern } = member;
-  const { rebalanceTimeoutMs, serverAssignor, incarnation, takesWhenReady, ready } = member;
-  return {
-    instanceId,
-    rackId,
-    clientId,
-    clientHost,
-    topicNames: [...topicNames],
-    topicPattern,
-    rebalanceTimeoutMs,
-    serverAssignor,
-    incarnation,
-    takesWhenReady,
-    ready: [...ready],
   };
 }
 

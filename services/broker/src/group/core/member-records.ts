@@ -1,4 +1,5 @@
 /** Makes the records of groups and members, so that each is written in one way. */
+import type { internal } from '@barnabas/protocol';
 import { toOwnedTopicPartitions, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import type { CommittedOffset, GroupImage } from './group-image.js';
@@ -17,10 +18,18 @@ export function groupRecord(
 }
 
 export function memberRecord(groupId: string, memberId: string, description: MemberDescription): GroupRecord {
+  return { type: 'member', key: { groupId, memberId }, value: memberValue(description) };
+}
+
+/** Of a member, what its record holds and no more. */
+export function memberValue(description: MemberDescription): internal.GroupMemberValue {
   const { instanceId, rackId, clientId, clientHost, topicNames, topicPattern } = description;
   const { rebalanceTimeoutMs, serverAssignor, incarnation, takesWhenReady, ready } = description;
-  const who = { instanceId, rackId, clientId, clientHost };
-  const what = {
+  return {
+    instanceId,
+    rackId,
+    clientId,
+    clientHost,
     topicNames: [...topicNames],
     topicPattern,
     rebalanceTimeoutMs,
@@ -29,7 +38,6 @@ export function memberRecord(groupId: string, memberId: string, description: Mem
     takesWhenReady,
     ready: [...ready],
   };
-  return { type: 'member', key: { groupId, memberId }, value: { ...who, ...what } };
 }
 
 export function targetRecord(groupId: string, assignmentEpoch: number): GroupRecord {
