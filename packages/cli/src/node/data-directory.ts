@@ -26,8 +26,6 @@ export interface DataDirectory {
   readonly path: string;
   /** What the directory says of itself; undefined at the first start. */
   readonly identity: Identity | undefined;
-  /** Where a role keeps its data. */
-  roleDirectory(role: 'controller' | 'broker'): string;
   /** Notes whose data this is, durably; throws if it is another's. */
   claim(identity: Identity): void;
   /** Lets another process have it. */
@@ -45,7 +43,6 @@ export function openDataDirectory(directory: string): DataDirectory {
       get identity() {
         return identity;
       },
-      roleDirectory: (role) => path.join(root, role),
       claim(claimed) {
         refuseOther(root, identity, claimed);
         const merged = { clusterId: claimed.clusterId ?? identity?.clusterId, nodeId: claimed.nodeId };

@@ -68,10 +68,6 @@ export class Fields {
     return this.#at >= this.body.length;
   }
 
-  int16(): number {
-    return this.#take(2).readInt16BE(0);
-  }
-
   uint16(): number {
     return this.#take(2).readUInt16BE(0);
   }

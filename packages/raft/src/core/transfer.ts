@@ -7,9 +7,7 @@ import type { NodeId } from './types.js';
 
 export class Transfer {
   #elapsed = 0;
-  /** The target has been told, perhaps in vain. */
-  isTold = false;
-  /** It is to be told again: nothing says that it has heard it. */
+  /** The target is to be told, or told again: nothing says that it has heard it. */
   isDue = true;
 
   constructor(

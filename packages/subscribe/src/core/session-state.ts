@@ -19,7 +19,6 @@ export class SessionState {
   #effects: Effect[] = [];
   #generations = 0;
   #unacknowledgedRecords = 0;
-  #unacknowledgedBytes = 0;
   /** When the client has last said something, or got the first record after it had none. */
   lastSignMs = 0;
 
@@ -37,10 +36,6 @@ export class SessionState {
 
   get unacknowledgedRecords(): number {
     return this.#unacknowledgedRecords;
-  }
-
-  get unacknowledgedBytes(): number {
-    return this.#unacknowledgedBytes;
   }
 
   emit(effect: Effect): void {
@@ -81,7 +76,6 @@ export class SessionState {
     owned.pushedUntil = parcel.nextOffset;
     owned.unacknowledged.add(parcel, parcel.nextOffset);
     this.#unacknowledgedRecords += parcel.records;
-    this.#unacknowledgedBytes += parcel.bytes;
   }
 
   acknowledge(owned: OwnedPartition, offset: number): void {
@@ -106,7 +100,6 @@ export class SessionState {
 
   #settle(amount: { readonly records: number; readonly bytes: number }): void {
     this.#unacknowledgedRecords -= amount.records;
-    this.#unacknowledgedBytes -= amount.bytes;
     if (this.settings.creditMode === 'by-ack') this.credits.give(amount);
   }
 }
