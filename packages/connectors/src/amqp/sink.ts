@@ -4,11 +4,10 @@
  */
 import { createHash } from 'node:crypto';
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
 import { inUtf8 } from '../shared/charset.js';
 import { fill, writePayload } from '../shared/messages.js';
 import { RecordSender } from '../shared/sender.js';
-import { Settings } from '../shared/settings.js';
+import { Settings, sameForAll } from '../shared/settings.js';
 import { PROPERTIES, connectionKeys } from './connection.js';
 import { AmqpPublisher } from './publisher.js';
 import type { Publication } from './publisher.js';

@@ -7,6 +7,7 @@
 import { timeOfField } from '@barnabas/connect';
 import type { SinkRecord } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
+import { portions } from '../shared/portions.js';
 import { isStruct } from '../shared/struct.js';
 import { fill } from '../shared/messages.js';
 import type { Settings } from '../shared/settings.js';
@@ -130,18 +131,5 @@ function fieldsOf(value: unknown): Fields {
 
 /** Requests of at most so many actions and, unless one alone is larger, bytes; in order. */
 export function requestsOf(actions: readonly Action[], mostActions: number, mostBytes: number): Action[][] {
-  const requests: Action[][] = [];
-  let size = 0;
-  for (const action of actions) {
-    const bytes = Buffer.byteLength(action.lines);
-    const open = requests.at(-1);
-    if (open === undefined || open.length >= mostActions || (mostBytes >= 0 && size + bytes > mostBytes)) {
-      requests.push([action]);
-      size = bytes;
-    } else {
-      open.push(action);
-      size += bytes;
-    }
-  }
-  return requests;
+  return portions(actions, ({ lines }) => Buffer.byteLength(lines), mostActions, mostBytes < 0 ? Infinity : mostBytes);
 }

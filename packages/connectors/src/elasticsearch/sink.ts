@@ -3,9 +3,8 @@
  * had, so that it changes nothing. `put` ends when the server has all documents.
  */
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
 import { FinalError, retried } from '../shared/retry.js';
-import { Settings } from '../shared/settings.js';
+import { Settings, sameForAll } from '../shared/settings.js';
 import { isOfDocument, itemsOf, judge } from './answers.js';
 import type { Refusal } from './answers.js';
 import { SearchClient } from './client.js';

@@ -3,12 +3,12 @@
  * Idempotency-Key names its topic, partition and offsets, by which the server can tell.
  */
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
-import { contentKey, sameForAll } from '../objects/connectors.js';
+import { contentKey } from '../objects/connectors.js';
 import { contentOf } from '../objects/formats.js';
 import type { Content } from '../objects/formats.js';
 import { fileName } from '../objects/names.js';
 import { toJson } from '../shared/json.js';
-import { Settings, atLeast, oneOf } from '../shared/settings.js';
+import { Settings, atLeast, oneOf, sameForAll } from '../shared/settings.js';
 import { RefusedError, UnhandledError, requestKeys, send } from './client.js';
 
 const keys: readonly ConfigKey[] = [

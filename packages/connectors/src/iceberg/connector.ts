@@ -1,10 +1,9 @@
 /** The configuration of the Iceberg sink. Names are those of Iceberg's own sink, as far as it has them. */
 import { randomUUID } from 'node:crypto';
 import type { ConfigKey, Connector, ConnectorConfig } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
 import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
-import { Settings, atLeast, oneOf } from '../shared/settings.js';
+import { Settings, atLeast, oneOf, sameForAll } from '../shared/settings.js';
 import { RestCatalog } from './catalog.js';
 import { LocatedFiles } from './files.js';
 import { offsetsProperty } from './offsets.js';

@@ -1,10 +1,9 @@
 /** Publishes records to an MQTT broker, in their order. After a crash some may come twice. */
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
 import { inUtf8 } from '../shared/charset.js';
 import { fill, writePayload } from '../shared/messages.js';
 import { RecordSender, RefusedMessage } from '../shared/sender.js';
-import { Settings, notEmpty, oneOf } from '../shared/settings.js';
+import { Settings, notEmpty, oneOf, sameForAll } from '../shared/settings.js';
 import { MqttConnection } from './connection.js';
 import type { Message } from './connection.js';
 import { CONTENT_TYPE, connectionKeys, connectionOf } from './keys.js';

@@ -1,7 +1,7 @@
 /** The sink for MySQL and MariaDB: tables/sink.ts with these databases. */
 import type { Connector } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
 import type { Settings } from '../shared/settings.js';
+import { sameForAll } from '../shared/settings.js';
 import { StatementTooLarge, TableSinkTask, sinkKeys } from '../tables/sink.js';
 import type { SinkDatabase } from '../tables/sink.js';
 import { columnsOf } from './catalog.js';

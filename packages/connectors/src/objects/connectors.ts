@@ -2,7 +2,7 @@
 import type { ConfigKey, Connector, ConnectorConfig } from '@barnabas/connect';
 import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
-import { Settings, atLeast, notEmpty, oneOf } from '../shared/settings.js';
+import { Settings, atLeast, notEmpty, oneOf, sameForAll } from '../shared/settings.js';
 import { jsonLines, parquet } from './formats.js';
 import { timeFolders } from './names.js';
 import { S3Store } from './s3.js';
@@ -221,11 +221,6 @@ function s3Options(config: ConnectorConfig, context: RetryContext): ObjectsOptio
       ...retrySignals(context),
     }),
   };
-}
-
-/** Partitions are shared between tasks by the group, so each gets the same configuration. */
-export function sameForAll(config: ConnectorConfig, maxTasks: number): Promise<ConnectorConfig[]> {
-  return Promise.resolve(Array.from({ length: maxTasks }, () => config));
 }
 
 export const fileSink: Connector = {

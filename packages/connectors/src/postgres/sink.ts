@@ -1,8 +1,8 @@
 /** The sink for PostgreSQL: tables/sink.ts with this database. */
 import type { Client } from 'pg';
 import type { Connector } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
 import type { Settings } from '../shared/settings.js';
+import { sameForAll } from '../shared/settings.js';
 import { TableSinkTask, sinkKeys } from '../tables/sink.js';
 import type { SinkDatabase } from '../tables/sink.js';
 import { columnsOf } from './catalog.js';

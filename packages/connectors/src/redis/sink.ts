@@ -17,8 +17,8 @@ import type {
   SinkTaskContext,
   TopicPartition,
 } from '@barnabas/connect';
-import { sameForAll } from '../objects/connectors.js';
-import { Settings } from '../shared/settings.js';
+import { portions } from '../shared/portions.js';
+import { Settings, sameForAll } from '../shared/settings.js';
 import { commandsOf, dataKeys } from './commands.js';
 import { RedisConnection, connectionKeys } from './connection.js';
 import { ProtocolError, RedisError, isOfAll, mayPass } from './resp.js';
@@ -78,7 +78,7 @@ class RedisSinkTask implements SinkTask {
   async put(records: readonly SinkRecord[]): Promise<void> {
     if (!this.#running.connection.isOpen) this.#connection = await RedisConnection.open(this.#settings);
     try {
-      for (const some of portions(this.#prepared(records.filter((record) => !this.#done.has(record)))))
+      for (const some of transactionsOf(this.#prepared(records.filter((record) => !this.#done.has(record)))))
         await this.#write(some);
     } catch (error) {
       if (!mayPass(error)) throw error;
@@ -213,21 +213,9 @@ function refusedOf(writes: readonly Write[], replies: readonly Reply[]): Write[]
 }
 
 /** Parts that fit into a transaction, unless one record alone is larger. */
-function portions(writes: readonly Write[]): Write[][] {
-  const all: Write[][] = [];
-  let bytes = 0;
-  for (const write of writes) {
-    const size = write.commands.flat().reduce((sum, argument) => sum + argument.length, 0);
-    const last = all.at(-1);
-    if (last === undefined || last.length >= MOST_AT_ONCE || bytes + size > MOST_BYTES) {
-      all.push([write]);
-      bytes = size;
-    } else {
-      last.push(write);
-      bytes += size;
-    }
-  }
-  return all;
+function transactionsOf(writes: readonly Write[]): Write[][] {
+  const bytesOf = ({ commands }: Write) => commands.flat().reduce((sum, argument) => sum + argument.length, 0);
+  return portions(writes, bytesOf, MOST_AT_ONCE, MOST_BYTES);
 }
 
 export const redisSink: Connector = {

@@ -72,6 +72,11 @@ export const regularExpression: Validate = (value) => {
 
 export const notEmpty: Validate = (value) => (String(value).trim() === '' ? 'must not be empty' : undefined);
 
+/** Partitions are shared between tasks by the group, so each gets the same configuration. */
+export function sameForAll(config: ConnectorConfig, maxTasks: number): Promise<ConnectorConfig[]> {
+  return Promise.resolve(Array.from({ length: maxTasks }, () => config));
+}
+
 /** Tasks of a source that each take a share: `of` is their number, `task` which one this is. */
 export const TASK_KEYS = { task: 'barnabas.task', of: 'barnabas.tasks' } as const;
 

@@ -1,0 +1,24 @@
+/** Cuts what a sink writes into portions that its server takes at once. Pure. */
+
+/** Portions of at most so many items and, unless one alone is larger, bytes; in order. */
+export function portions<T>(
+  items: readonly T[],
+  bytesOf: (item: T) => number,
+  mostItems: number,
+  mostBytes: number,
+): T[][] {
+  const all: T[][] = [];
+  let openBytes = 0;
+  for (const item of items) {
+    const bytes = bytesOf(item);
+    const open = all.at(-1);
+    if (open === undefined || open.length >= mostItems || openBytes + bytes > mostBytes) {
+      all.push([item]);
+      openBytes = bytes;
+    } else {
+      open.push(item);
+      openBytes += bytes;
+    }
+  }
+  return all;
+}
