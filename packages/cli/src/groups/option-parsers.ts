@@ -5,25 +5,19 @@ import { InvalidArgumentError } from 'commander';
 import { parseSpan } from '../text/times.js';
 
 const STATES: readonly GroupState[] = ['Empty', 'Assigning', 'Reconciling', 'Stable', 'Dead'];
-
-/** Names in any case, with commas between. */
-export function groupStates(text: string): readonly GroupState[] {
-  return text.split(',').map((part) => {
-    const state = STATES.find((one) => one.toLowerCase() === part.trim().toLowerCase());
-    if (state !== undefined) return state;
-    throw new InvalidArgumentError(`Must be of ${STATES.join(', ')}, with commas between them.`);
-  });
-}
+const SHARE_STATES = ['Empty', 'Stable'] as const;
 
 export type ShareGroupState = (typeof SHARE_STATES)[number];
 
-const SHARE_STATES = ['Empty', 'Stable'] as const;
+export const groupStates = (text: string): readonly GroupState[] => statesIn(text, STATES);
+export const shareGroupStates = (text: string): readonly ShareGroupState[] => statesIn(text, SHARE_STATES);
 
-export function shareGroupStates(text: string): readonly ShareGroupState[] {
+/** Names in any case, with commas between. */
+function statesIn<State extends string>(text: string, known: readonly State[]): readonly State[] {
   return text.split(',').map((part) => {
-    const state = SHARE_STATES.find((one) => one.toLowerCase() === part.trim().toLowerCase());
+    const state = known.find((one) => one.toLowerCase() === part.trim().toLowerCase());
     if (state !== undefined) return state;
-    throw new InvalidArgumentError(`Must be of ${SHARE_STATES.join(', ')}, with commas between them.`);
+    throw new InvalidArgumentError(`Must be of ${known.join(', ')}, with commas between them.`);
   });
 }
 

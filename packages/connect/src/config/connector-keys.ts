@@ -1,22 +1,6 @@
 /** The keys that every connector has, with Kafka Connect's names and defaults. */
 import type { ConfigKey } from '../api.js';
-import { atLeast, oneOf } from './keys.js';
-
-const key = (
-  name: string,
-  type: ConfigKey['type'],
-  fallback: string | undefined,
-  importance: ConfigKey['importance'],
-  documentation: string,
-  validate?: ConfigKey['validate'],
-): ConfigKey => ({
-  name,
-  type,
-  importance,
-  documentation,
-  ...(fallback === undefined ? {} : { default: fallback }),
-  ...(validate === undefined ? {} : { validate }),
-});
+import { atLeast, key, oneOf } from './keys.js';
 
 /** Of sources and sinks. */
 export const COMMON_KEYS: readonly ConfigKey[] = [

@@ -111,6 +111,23 @@ export class ConfigReader<Name extends string = string> {
   }
 }
 
+/** A key without `fallback` is required. */
+export const key = (
+  name: string,
+  type: ConfigKey['type'],
+  fallback: string | undefined,
+  importance: ConfigKey['importance'],
+  documentation: string,
+  validate?: ConfigKey['validate'],
+): ConfigKey => ({
+  name,
+  type,
+  importance,
+  documentation,
+  ...(fallback === undefined ? {} : { default: fallback }),
+  ...(validate === undefined ? {} : { validate }),
+});
+
 export const atLeast =
   (least: number) =>
   (value: unknown): string | undefined =>

@@ -35,3 +35,7 @@ export interface ConverterKind {
 export const NOTHING: SchemaAndValue = { value: null };
 export const withSchema = (schema: Schema | undefined, value: unknown): SchemaAndValue =>
   schema === undefined ? { value } : { schema, value };
+
+/** A value is not of the kind that its schema says. */
+export const wrong = (expected: string, value: unknown): Error =>
+  new Error(`${expected} expected, not ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`);

@@ -1,6 +1,7 @@
 /** What single message transforms work on, and what they share. */
 import { numberOf } from '@barnabas/protocol';
 import type { ConfigKey, ConnectHeader, ConnectorConfig, Schema } from '../api.js';
+import { key } from '../config/keys.js';
 import type { ConfigReader } from '../config/keys.js';
 
 /** A record on its way: of a source before it is written, of a sink after it was read. */
@@ -58,14 +59,7 @@ export function define(
   documentation: string,
   validate?: ConfigKey['validate'],
 ): ConfigKey {
-  return {
-    name,
-    type,
-    importance: fallback === undefined ? 'high' : 'medium',
-    documentation,
-    ...(fallback === undefined ? {} : { default: fallback }),
-    ...(validate === undefined ? {} : { validate }),
-  };
+  return key(name, type, fallback, fallback === undefined ? 'high' : 'medium', documentation, validate);
 }
 
 /** Of transforms that read fields. */

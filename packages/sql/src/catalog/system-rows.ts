@@ -1,30 +1,18 @@
 /** Tables of pg_catalog and information_schema as sources of a query. */
 import { SqlError } from '../errors.js';
 import type { Column, Row } from '../expressions/scope.js';
-import type { Rows } from '../rows/rows.js';
+import { ListedRows } from '../rows/rows.js';
 import type { Connection } from './connection.js';
 import { isPlace, placeOf, storedTable } from './tables.js';
 
-export class StoredRows implements Rows {
-  readonly depends: ReadonlySet<object> = new Set();
-
+export class StoredRows extends ListedRows {
   constructor(
-    readonly columns: readonly Column[],
-    private readonly rows: readonly Row[],
+    columns: readonly Column[],
+    rows: readonly Row[],
     /** It never has rows, and has any column. */
     readonly isOpen: boolean,
-  ) {}
-
-  prepare(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  now(): readonly Row[] {
-    return this.rows;
-  }
-
-  async *stream(): AsyncGenerator<Row, void> {
-    yield* this.rows;
+  ) {
+    super(columns, rows);
   }
 }
 

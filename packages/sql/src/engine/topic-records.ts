@@ -4,7 +4,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { Relation } from '../planning/relation.js';
 import type { QueryContext, InputRecord } from '../rows/rows.js';
 import { tooLarge } from '../rows/memory.js';
-import { partitionsOf } from '../running/feed.js';
+import { inputOf, partitionsOf } from '../running/feed.js';
 import { inOrder } from '../running/partition-records.js';
 import type { Caller } from './caller.js';
 
@@ -34,12 +34,6 @@ async function* read(
     return;
   }
   for await (const record of records) yield inputOf(record);
-}
-
-function inputOf({ topic, key, value, timestampMs }: v1.ConsumedRecord): InputRecord {
-  const bytes = (of: Uint8Array | undefined): Buffer | null =>
-    of === undefined ? null : Buffer.from(of.buffer, of.byteOffset, of.byteLength);
-  return { topic, key: bytes(key), value: bytes(value), timestamp: timestampMs };
 }
 
 /** The rows that a table has: the last record of each key, unless it is a deletion. */

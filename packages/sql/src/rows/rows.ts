@@ -95,3 +95,25 @@ export const kept = (rows: Rows, memory: Memory): Rows =>
 /** An array of rows; the same one where they are kept. */
 export const listOf = (rows: Iterable<Row>): readonly Row[] =>
   Array.isArray(rows) ? (rows as readonly Row[]) : [...rows];
+
+/** Rows that are at hand. */
+export class ListedRows implements Rows {
+  readonly depends: ReadonlySet<object> = new Set();
+
+  constructor(
+    readonly columns: readonly Column[],
+    public rows: readonly Row[] = [],
+  ) {}
+
+  prepare(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  now(): readonly Row[] {
+    return this.rows;
+  }
+
+  async *stream(): AsyncGenerator<Row, void> {
+    yield* this.rows;
+  }
+}

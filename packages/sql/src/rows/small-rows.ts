@@ -5,7 +5,7 @@ import type { Recursion } from '../language/ast.js';
 import { BIGINT } from '../values/types.js';
 import { unionColumns } from '../planning/union.js';
 import { Doubles, sizeOf } from './memory.js';
-import { kept, listOf } from './rows.js';
+import { ListedRows, kept, listOf } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 
 const NO_ROW: Row = [];
@@ -66,23 +66,8 @@ export class ElementRows extends ComputedRows {
 }
 
 /** What the last step of a recursion has found. */
-class StepRows implements Rows {
-  readonly depends: ReadonlySet<object> = new Set([this]);
-  rows: readonly Row[] = [];
-
-  constructor(readonly columns: readonly Column[]) {}
-
-  prepare(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  now(): readonly Row[] {
-    return this.rows;
-  }
-
-  async *stream(): AsyncGenerator<Row, void> {
-    yield* this.rows;
-  }
+class StepRows extends ListedRows {
+  override readonly depends: ReadonlySet<object> = new Set([this]);
 }
 
 /** WITH RECURSIVE: rows of the first query, then those of each step, until one finds nothing new. */

@@ -2,6 +2,7 @@
 import type { v1 } from '@barnabas/protocol';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';
+import type { InputRecord } from '../rows/rows.js';
 import type { Change, MemoryQuery } from './memory-query.js';
 import type { Place } from './partition-records.js';
 
@@ -11,17 +12,22 @@ const TURN_MS = 5;
 export const partitionsOf = ({ topic, partitions }: Relation): readonly Place[] =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition, from: 'earliest', stopsAtEnd: true }));
 
+export function inputOf({ topic, key, value, timestampMs }: v1.ConsumedRecord): InputRecord {
+  const bytes = (of: Uint8Array | undefined): Buffer | null =>
+    of === undefined ? null : Buffer.from(of.buffer, of.byteOffset, of.byteLength);
+  return { topic, key: bytes(key), value: bytes(value), timestamp: timestampMs };
+}
+
 export async function take(
   query: MemoryQuery,
   record: v1.ConsumedRecord,
   schemas: SchemaDecoder,
 ): Promise<readonly Change[]> {
-  const bytes = (of: Uint8Array | undefined) =>
-    of === undefined ? null : Buffer.from(of.buffer, of.byteOffset, of.byteLength);
-  const [key, value] = [bytes(record.key), bytes(record.value)];
-  const waiting = value === null || !query.hasSchemas(record.topic) ? undefined : schemas.ready(value);
+  const input = inputOf(record);
+  const { topic, value } = input;
+  const waiting = value === null || !query.hasSchemas(topic) ? undefined : schemas.ready(value);
   if (waiting !== undefined) await waiting;
-  return query.take({ topic: record.topic, key, value, timestamp: record.timestampMs });
+  return query.take(input);
 }
 
 /** Call it between two records: it waits where others have waited long enough. */

@@ -4,6 +4,7 @@ import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes } from '../../data/decimal.js';
 import { isObject, LOGICAL, optional } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
+import { wrong } from '../converter.js';
 import { avroName, MAP_ENTRY, UNION } from './avro-schema.js';
 import type { AvroObject, AvroSchema } from './avro-schema.js';
 
@@ -290,9 +291,6 @@ function checked(type: string, value: unknown, { symbols, size }: Partial<AvroOb
   }
   throw wrong(symbols === undefined ? type : `one of ${symbols.join(', ')}`, value);
 }
-
-const wrong = (expected: string, value: unknown): Error =>
-  new Error(`${expected} expected, not ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`);
 
 function own(object: AvroObject, name?: string): Partial<Schema> {
   const called = object['connect.name'] ?? name;

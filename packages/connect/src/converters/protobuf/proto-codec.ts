@@ -6,6 +6,7 @@ import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes, plainDecimal } from '../../data/decimal.js';
 import { isObject, LOGICAL } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
+import { wrong } from '../converter.js';
 import { protoName } from './proto-text.js';
 
 export interface Codec {
@@ -233,6 +234,3 @@ function logicalCodec(name: string): Codec | undefined {
 }
 
 const TYPES: Readonly<Record<string, Schema['type']>> = { [LOGICAL.timestamp]: 'int64', [LOGICAL.decimal]: 'bytes' };
-
-const wrong = (expected: string, value: unknown): Error =>
-  new Error(`${expected} expected, not ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`);
