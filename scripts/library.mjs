@@ -10,6 +10,8 @@ import { fileURLToPath } from 'node:url';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 /** Loaded with the first batch that takes them: a platform without one of these has the rest. */
 const ON_DEMAND = new Set(['snappy', 'lz4-napi', '@bokuweb/zstd-wasm']);
+/** Loaded only to make certificates, which no export of a library does. */
+const LEFT_OUT = new Set(['asn1js', 'pkijs']);
 const SPECIFIER = /(?:\brequire(?:\.resolve)?\(|\bfrom\s*|\bimport\(|\bimport\s+)\s*["']([\w@./-]+)["']/g;
 
 const readJson = (...parts) => JSON.parse(fs.readFileSync(path.join(root, ...parts), 'utf8'));
@@ -41,7 +43,7 @@ export function reachable(entries) {
       }
     }
   }
-  return { files: [...found].sort(), external: [...external].sort() };
+  return { files: [...found].sort(), external: [...external].filter((one) => !LEFT_OUT.has(one)).sort() };
 }
 
 export function pack(name, out) {
