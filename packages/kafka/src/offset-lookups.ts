@@ -29,6 +29,7 @@ export const listOffsets: Answer<typeof KEYS.listOffsets> = async (ports, { isol
 };
 
 export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = async (ports, { topics }) => {
+  const { cluster } = ports;
   const entries = topics.flatMap(({ topic, partitions }) =>
     partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
       const spec = { $case: 'endOfEpoch', endOfEpoch: leaderEpoch } as const;
@@ -39,9 +40,12 @@ export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = as
   return {
     topics: topics.map(({ topic, partitions }) => ({
       topic,
-      partitions: partitions.map(({ partition }) => {
-        const { errorCode, offset: endOffset, leaderEpoch } = next() ?? NOTHING;
-        return { partition, errorCode, leaderEpoch, endOffset };
+      partitions: partitions.map(({ partition, leaderEpoch: asked }) => {
+        const one = next() ?? NOTHING;
+        // An epoch that the leader has not reached has no end. A gateway may be behind the leader, and cannot tell.
+        const leader = cluster.isDirect(topic, partition) ? cluster.metadata.leaderOf(topic, partition) : undefined;
+        const { offset: endOffset, leaderEpoch } = asked > (leader?.epoch ?? Infinity) ? NOTHING : one;
+        return { partition, errorCode: one.errorCode, leaderEpoch, endOffset };
       }),
     })),
   };

@@ -146,7 +146,9 @@ async function find(
       return log.recordAtOrAfter(spec.atOffset, { maxOffset: limit });
     case 'endOfEpoch': {
       const end = log.endOffsetForEpoch(spec.endOfEpoch);
-      return end && { offset: end.endOffset, timestamp: -1, leaderEpoch: end.leaderEpoch };
+      if (end !== undefined) return { offset: end.endOffset, timestamp: -1, leaderEpoch: end.leaderEpoch };
+      // Its records are deleted, if it had any. Told of no end, a reader takes its place for lost and begins elsewhere.
+      return spec.endOfEpoch < 0 ? undefined : { offset: logStartOffset, timestamp: -1, leaderEpoch: spec.endOfEpoch };
     }
     case undefined:
       throw new BarnabasError('INVALID_REQUEST', NO_SPEC);

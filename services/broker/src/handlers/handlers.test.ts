@@ -84,6 +84,14 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'atOffset', atOffset: 1 })).toMatchObject({ offset: 1, timestampMs: 500 });
   });
 
+  it('lets an epoch of which the log has no record end where the log starts', async () => {
+    const endOf = (endOfEpoch: number) => find({ $case: 'endOfEpoch', endOfEpoch });
+    expect(await endOf(0)).toMatchObject({ offset: 0, leaderEpoch: 0 });
+    expect(await endOf(-1)).toMatchObject({ offset: -1, leaderEpoch: -1 });
+    await produce([100, 300]);
+    expect(await endOf(0)).toMatchObject({ offset: 2, leaderEpoch: 0 });
+  });
+
   it('refuses a client that knows a later leader, and serves one that knows an earlier', async () => {
     const latest = { $case: 'latest' as const, latest: true };
     const { error } = await find(latest, { currentLeaderEpoch: 1 });
