@@ -1,23 +1,84 @@
-/** For what a Kafka client waits when it fetches, in virtual time. */
+/** For what a Kafka client waits when it fetches, in virtual time, and how much it gets. */
 import { VirtualTime } from '@barnabas/common';
+import { BatchBuilder, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { Fetching } from './fetching.js';
 import { SeenCluster } from './seen-cluster.js';
 
-test('who names no partition, as to end a session, is answered at once', async () => {
+function batchOf(bytes: number): Buffer {
+  const builder = new BatchBuilder({ maxBytes: Infinity, maxBatchBytes: Infinity });
+  builder.tryAppend({ key: null, value: Buffer.alloc(bytes), headers: [], timestamp: 1 });
+  return builder.build({ ...NO_PRODUCER, baseOffset: 0 });
+}
+
+const BATCH = batchOf(1_000);
+const WITH_BATCH = v1.FetchResponse.create({ batches: BATCH, nextOffset: 1, highWatermark: 1 });
+
+/** `leaders`: what pushes to the reader of each partition. */
+function fetch(count: number, terms: { maxBytes?: number; maxWaitMs?: number; sessionId?: number } = {}) {
   const time = new VirtualTime();
+  const leaders: ((message: v1.FetchResponse) => void)[] = [];
+  const stream = {
+    handle: ({ onMessage }: { onMessage: (typeof leaders)[number] }) => leaders.push(onMessage),
+    write: () => true,
+  };
   const fetching = new Fetching({
-    channel: {} as Channel,
+    channel: { client: () => ({ fetch: () => stream }) } as unknown as Channel,
     cluster: new SeenCluster(
       { host: 'here', port: 1 },
-      { topicName: () => 't', leaderOf: () => undefined, partitionsOf: () => 1 },
+      { topicName: () => 't', leaderOf: () => undefined, partitionsOf: () => count },
     ),
     timers: time,
     clock: time,
     open: { count: 0, sessions: 0 },
   });
-  const session = { sessionId: 5, sessionEpoch: -1, topics: [], forgottenTopicsData: [] };
-  const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 100, isolationLevel: 0, rackId: '' };
-  const who = { clusterId: null, replicaId: -1, replicaState: { replicaId: -1, replicaEpoch: -1 } };
-  expect(await fetching.fetch({ ...who, ...limits, ...session })).toMatchObject({ sessionId: 0, responses: [] });
+  const partitions = Array.from({ length: count }, (_, partition) => ({
+    partition,
+    fetchOffset: 0,
+    currentLeaderEpoch: -1,
+    lastFetchedEpoch: -1,
+    partitionMaxBytes: 1_000_000,
+  }));
+  const topics = count === 0 ? [] : [{ topic: 't', topicId: '', partitions }];
+  const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 1_000_000, isolationLevel: 0, rackId: '' };
+  const request = { sessionId: 0, sessionEpoch: -1, topics, forgottenTopicsData: [], ...limits, ...terms };
+  const answer = fetching.fetch(request as unknown as Parameters<Fetching['fetch']>[0]);
+  const told = async () =>
+    (await answer).responses?.[0]?.partitions?.map(({ records, highWatermark }) => [records?.length, highWatermark]);
+  return { time, leaders, answer, told };
+}
+
+test('who names no partition, as to end a session, is answered at once', async () => {
+  expect(await fetch(0, { sessionId: 5 }).answer).toMatchObject({ sessionId: 0, responses: [] });
+});
+
+test('the first answer tells of every partition, also to a client that does not wait', async () => {
+  const { leaders, told } = fetch(2, { maxWaitMs: 0 });
+  leaders[0]?.(WITH_BATCH);
+  leaders[1]?.(v1.FetchResponse.create({ highWatermark: 1 }));
+  await new Promise(setImmediate);
+  leaders[1]?.(WITH_BATCH);
+  expect(await told()).toEqual([
+    [1, 1],
+    [1, 1],
+  ]);
+});
+
+test('a silent leader holds up the other partitions only briefly', async () => {
+  const { time, leaders, told } = fetch(2);
+  leaders[0]?.(WITH_BATCH);
+  time.advance(200);
+  expect(await told()).toEqual([
+    [1, 1],
+    [0, -1],
+  ]);
+});
+
+test.each([0, BATCH.length + 1])('only the first batch of an answer may exceed its %i bytes', async (maxBytes) => {
+  const { leaders, told } = fetch(2, { maxBytes });
+  for (const push of leaders) push(WITH_BATCH);
+  expect(await told()).toEqual([
+    [1, 1],
+    [0, 1],
+  ]);
 });

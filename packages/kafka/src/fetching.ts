@@ -42,9 +42,10 @@ const LEAST_WINDOW_BYTES = 64 * 1024;
 const LARGEST_WINDOW_BYTES = 2 * 1024 * 1024;
 /** A partition that was not asked for so long is another's now, or paused. */
 const IDLE_MS = 30_000;
+/** A request waits so long for partitions that it is the first to ask for, even if others have records. */
+const OPENING_MS = 200;
 const MAX_PARTITIONS = 4_000;
 const MAX_SESSION_ID = 2 ** 31 - 1;
-const NOTHING = { pieces: [], size: 0 };
 const READ_COMMITTED = 1;
 const NO_REPLICA = -1;
 
@@ -73,13 +74,18 @@ export class Fetching {
     const wanted = turn.partitions.map((asked) => this.#wantedOf(asked, request));
     const now = clock.monotonic();
     const readers = wanted.flatMap(({ reader }) => (reader instanceof PartitionReader ? reader : []));
+    const opened = readers.filter(({ askedAtMs }) => askedAtMs === undefined);
     for (const reader of readers) reader.askedAtMs = now;
-    for (const reader of [...this.#readers.values()]) if (now - reader.askedAtMs > IDLE_MS) this.#forget(reader);
-    await this.#ready(wanted, readers, request);
+    for (const reader of this.#readers.values()) if (now - (reader.askedAtMs ?? now) > IDLE_MS) this.#forget(reader);
+    await this.#until(() => !opened.some(({ isOpening }) => isOpening), OPENING_MS);
+    // Who names no partition, as to end a session, waits for none; nor does who has an error to hear.
+    if (readers.length > 0 && readers.length === wanted.length) {
+      await this.#until(() => areReady(readers, request.minBytes), now + request.maxWaitMs - clock.monotonic());
+    }
     const hints = new LeaderHints(cluster);
     let left = request.maxBytes;
     const told = wanted.flatMap((one) => {
-      const answer = this.#take(one, left, hints);
+      const answer = this.#take(one, left, left === request.maxBytes, hints);
       left -= answer.size;
       const hasNews = answer.size > 0 || answer.hasEnded;
       return turn.isTold(one.asked, answer, hasNews) ? { ...one.asked, answer } : [];
@@ -110,31 +116,17 @@ export class Fetching {
     }
   }
 
-  /** Until there is enough, an error, or the client's time is over. Who names no partition, as to end a session, waits for none. */
-  async #ready(wanted: readonly Wanted[], readers: readonly PartitionReader[], request: Request): Promise<void> {
-    const isReady = (): boolean => {
-      let waiting = 0;
-      for (const reader of readers) {
-        if (reader.hasEnded) return true;
-        waiting += reader.bytes;
-      }
-      return waiting >= Math.max(1, request.minBytes);
-    };
-    if (readers.length > 0 && readers.length === wanted.length && !isReady())
-      await this.#until(isReady, request.maxWaitMs);
-  }
-
-  /** What the client gets of a partition, whose records have so many bytes at most, but for a first batch. */
-  #take({ asked, topic, reader }: Wanted, maxBytes: number, hints: LeaderHints) {
+  /** What the client gets of a partition: so many bytes at most, but for the first batch of the answer (KIP-74). */
+  #take({ asked, topic, reader }: Wanted, maxBytes: number, isFirst: boolean, hints: LeaderHints) {
     const { partition: partitionIndex } = asked;
     if (!(reader instanceof PartitionReader)) {
       const nothing = { highWatermark: -1, lastStableOffset: -1, logStartOffset: -1, records: [], size: 0 };
       return { partitionIndex, ...nothing, errorCode: numbered(reader).code, hasEnded: true };
     }
-    const { pieces: records, size } = maxBytes > 0 ? reader.take(Math.min(maxBytes, asked.maxBytes)) : NOTHING;
+    const { pieces: records, size } = reader.take(Math.min(maxBytes, asked.maxBytes), isFirst);
     const { highWatermark, lastStableOffset, logStartOffset } = reader;
     const state = { partitionIndex, highWatermark, lastStableOffset, logStartOffset, records, size };
-    if (size > 0 || !reader.hasEnded) return { ...state, errorCode: 0, hasEnded: false };
+    if (size > 0 || reader.bytes > 0 || !reader.hasEnded) return { ...state, errorCode: 0, hasEnded: false };
     // Told once: the next request begins again.
     this.#forget(reader);
     const { error, diverging, preferredReplica } = reader;
@@ -184,7 +176,8 @@ export class Fetching {
     if (this.#readers.get(reader.id) === reader) this.#readers.delete(reader.id);
   }
 
-  #until(isReady: () => boolean, ms: number): Promise<void> {
+  #until(isReady: () => boolean, ms: number): Promise<void> | undefined {
+    if (isReady()) return undefined;
     return new Promise((resolve) => {
       const done = () => {
         timer.cancel();
@@ -197,4 +190,14 @@ export class Fetching {
       };
     });
   }
+}
+
+/** There is enough, or a partition has ended. */
+function areReady(readers: readonly PartitionReader[], minBytes: number): boolean {
+  let waiting = 0;
+  for (const reader of readers) {
+    if (reader.hasEnded) return true;
+    waiting += reader.bytes;
+  }
+  return waiting >= Math.max(1, minBytes);
 }

@@ -32,7 +32,7 @@ function offsetsIn({ pieces }: ReturnType<PartitionReader['take']>): readonly nu
 
 test('a client gets the batches that fit, but one in any case', () => {
   const reader = readerOf(10, 50_000, 50, 50);
-  const taken = Array.from({ length: 4 }, () => offsetsIn(reader.take(4_000)));
+  const taken = Array.from({ length: 4 }, () => offsetsIn(reader.take(4_000, true)));
   expect(taken).toEqual([[0], [1], [2, 3], []]);
   expect(reader.bytes).toBe(0);
 });
@@ -40,8 +40,8 @@ test('a client gets the batches that fit, but one in any case', () => {
 test('it goes on behind the last batch that it got', () => {
   const reader = readerOf(10, 50_000, 50);
   const place = { topic: 'clicks', topicId: '', partition: 0, leaderEpoch: -1, lastFetchedEpoch: -1, maxBytes: 1 };
-  reader.take(4_000);
+  reader.take(4_000, true);
   expect([1, 3].map((offset) => reader.goesOn({ ...place, offset }, false))).toEqual([true, false]);
-  reader.take(1_000_000);
+  reader.take(1_000_000, true);
   expect(reader.goesOn({ ...place, offset: 3 }, false)).toBe(true);
 });

@@ -32,8 +32,10 @@ export class PartitionReader {
   readonly #leaderEpoch: number;
   readonly #messages: Batches[] = [];
   readonly #stream: MessageStream<v1.FetchResponse, v1.FetchRequest>;
-  askedAtMs = 0;
+  askedAtMs: number | undefined;
   bytes = 0;
+  /** It has yet to hear of the partition, or to get the first of the records that are there. */
+  isOpening = true;
   /** Nothing follows what is there. */
   hasEnded = false;
   error: BarnabasError | undefined;
@@ -83,12 +85,12 @@ export class PartitionReader {
     return this.#position === offset && this.#isCommitted === isCommitted && this.#leaderEpoch >= leaderEpoch;
   }
 
-  /** Whole batches in pieces, at least one where there is any. */
-  take(maxBytes: number): { readonly pieces: readonly Buffer[]; readonly size: number } {
+  /** Whole batches in pieces. `isFirst`: one is taken whatever its size, as by the first partition of an answer. */
+  take(maxBytes: number, isFirst: boolean): { readonly pieces: readonly Buffer[]; readonly size: number } {
     const pieces: Buffer[] = [];
     let size = 0;
     for (let next = this.#messages[0]; next !== undefined; next = this.#messages[0]) {
-      const [first, rest] = divided(next, maxBytes - size, pieces.length === 0);
+      const [first, rest] = divided(next, maxBytes - size, isFirst && pieces.length === 0);
       if (first === undefined) break;
       if (rest === undefined) this.#messages.shift();
       else this.#messages[0] = rest;
@@ -114,6 +116,8 @@ export class PartitionReader {
     const { batches, nextOffset } = message;
     if (batches.length > 0) this.#messages.push({ batches, nextOffset });
     this.bytes += batches.length;
+    const end = this.#isCommitted ? message.lastStableOffset : message.highWatermark;
+    if (batches.length > 0 || nextOffset >= end) this.isOpening = false;
     if (!message.ended) return;
     this.diverging = message.diverging;
     this.preferredReplica = message.preferredReadReplica;
@@ -121,6 +125,7 @@ export class PartitionReader {
   }
 
   #end(error: BarnabasError): void {
+    this.isOpening = false;
     this.hasEnded = true;
     this.error = error;
   }
