@@ -70,3 +70,25 @@ describe('the coordinator tells whether a producer may write', () => {
     expect(v1.ErrorCode[await codeOf(found, producerEpoch)]).toBe(expected);
   });
 });
+
+test('a client that has not heard of its commit is not told that it has aborted', async () => {
+  let state = v1.TransactionState.COMPLETE_COMMIT;
+  const describeTransactions = async () => ({
+    transactions: [v1.DescribedTransaction.create({ producerId: 8, producerEpoch: 1, beganEpoch: 0, state })],
+  });
+  const coordinator = { ...service, describeTransactions };
+  const abortAfter = async (between: (transactions: KafkaTransactions) => unknown): Promise<number> => {
+    const transactions = new KafkaTransactions();
+    await transactions.init(coordinator, 'pay', 1_000);
+    const end = (commit: boolean) =>
+      transactions.end(coordinator, 'pay', transactions.get('pay', 8, 0), { commit, learns: false });
+    await end(true);
+    await between(transactions);
+    return coded(async () => void (await end(false)));
+  };
+  expect(await abortAfter(() => {})).toBe(v1.ErrorCode.INVALID_TXN_STATE);
+  const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };
+  expect(await abortAfter((transactions) => transactions.check(coordinator, producer))).toBe(0);
+  // It has begun the next one at another node.
+  expect(await abortAfter(() => (state = v1.TransactionState.ONGOING))).toBe(0);
+});

@@ -37,9 +37,11 @@ export interface Producer {
   countsFromZero: boolean;
   /** The newest that has brought batches: what is left on an older one is late. */
   connection: number;
+  /** How its last transaction ended here, until it adds something to the next. */
+  hasCommitted?: boolean | undefined;
 }
 
-const { ErrorCode } = v1;
+const { ErrorCode, TransactionState } = v1;
 /** What a producer with an earlier epoch is refused with: the last after an abort. */
 const STALE: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -111,6 +113,8 @@ export class KafkaTransactions {
     transactions: Pick<Transactions, 'describeTransactions'>,
     { transactionalId, producerId, producerEpoch: clientEpoch }: ClaimedProducer,
   ): Promise<void> {
+    const known = this.#known(transactionalId, producerId, clientEpoch);
+    if (known !== undefined) known.hasCommitted = undefined;
     const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
     if (found?.error !== undefined) {
       if (found.error.code === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) throw replaced(transactionalId, false);
@@ -176,6 +180,11 @@ export class KafkaTransactions {
     { commit, learns }: { readonly commit: boolean; readonly learns: boolean },
   ): Promise<Producer> {
     const { producerId, epoch: producerEpoch, transactionTimeoutMs } = producer;
+    if (!learns && producer.hasCommitted === !commit && (await isIdle(transactions, transactionalId, producer))) {
+      // It has not heard the answer. To end the next, empty one would tell it that this one went the other way.
+      const outcome = commit ? 'aborted' : 'committed';
+      throw new BarnabasError('INVALID_TXN_STATE', `the transaction of ${transactionalId} is ${outcome} already`);
+    }
     const ended = await transactions.endTransaction({ transactionalId, producerId, producerEpoch, commit });
     if (ended.error !== undefined) {
       const error = errorFromProto(ended.error);
@@ -190,6 +199,7 @@ export class KafkaTransactions {
     producer.epoch = ended.producerEpoch;
     producer.firsts.clear();
     producer.countsFromZero = learns;
+    producer.hasCommitted = commit;
     if (learns) {
       producer.clientId = ended.producerId;
       producer.clientEpoch = ended.producerEpoch;
@@ -211,6 +221,13 @@ export class KafkaTransactions {
     this.#claims.delete(claimKey(transactionalId, producer.clientId, producer.clientEpoch));
     return keep(this.#producers, transactionalId, producer);
   }
+}
+
+/** Whether the producer has written nothing since this node ended its transaction. */
+async function isIdle(transactions: Transactions, transactionalId: string, { epoch }: Producer): Promise<boolean> {
+  const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
+  if (found?.error !== undefined) throw errorFromProto(found.error);
+  return found?.producerEpoch === epoch && found.state !== TransactionState.ONGOING;
 }
 
 const isClient = (producer: Producer, producerId: number, clientEpoch: number): boolean =>
