@@ -30,8 +30,8 @@ const SOURCES: ReadonlyMap<v1.ConfigSource, number> = new Map([
   [ConfigSource.DYNAMIC_CLIENT_METRICS_CONFIG, 7],
   [ConfigSource.DYNAMIC_GROUP_CONFIG, 8],
 ]);
-const DYNAMIC_GROUP = 8;
-/** What was set while the cluster runs, and can be taken back. */
+const [FOR_ALL_BROKERS, DEFAULT, DYNAMIC_GROUP] = [3, 5, 8];
+/** What was set on a resource itself while the cluster runs, and can be taken back. */
 const SET = new Set([1, 2, 7, 8]);
 
 const OPERATIONS = [
@@ -60,6 +60,8 @@ export interface Setting {
   readonly documentation: string;
   /** Kafka's name of the type of its values. */
   readonly type?: string | undefined;
+  /** The places that have a value for it, from the one that counts on. */
+  readonly synonyms: readonly { readonly name: string; readonly value: string | null; readonly source: number }[];
 }
 
 export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
@@ -69,15 +71,11 @@ export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
   const results = resources.map(async ({ resourceType, resourceName, configurationKeys }) => {
     const resource = { type: resourceType, name: resourceName };
     const { error, settings } = await settingsOf(ports, resource, configurationKeys ?? undefined);
-    const configs = settings.map(({ key: name, value, source, readOnly, sensitive, documentation, type = '' }) => ({
-      name,
-      value,
-      readOnly,
-      configSource: source,
-      isSensitive: sensitive,
-      configType: Math.max(0, VALUE_TYPES.indexOf(type)),
-      synonyms: includeSynonyms ? [{ name, value, source }] : [],
-      documentation: includeDocumentation ? documentation : null,
+    const configs = settings.map((setting) => ({
+      ...configOf(setting),
+      configType: Math.max(0, VALUE_TYPES.indexOf(OTHER_TYPES.get(setting.key) ?? setting.type ?? '')),
+      synonyms: includeSynonyms ? setting.synonyms : [],
+      documentation: includeDocumentation ? setting.documentation : null,
     }));
     return { resourceType, resourceName, ...told(error), configs };
   });
@@ -86,12 +84,28 @@ export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
 
 /** Kafka's numbers of types of values are the places in this list. */
 const VALUE_TYPES = ['', 'BOOLEAN', 'STRING', 'INT', 'SHORT', 'LONG', 'DOUBLE', 'LIST', 'CLASS', 'PASSWORD'];
+/** Keys that Kafka declares with another type than theirs here. */
+const OTHER_TYPES: ReadonlyMap<string, string> = new Map([
+  ['offsets.topic.replication.factor', 'SHORT'],
+  ['transaction.state.log.replication.factor', 'SHORT'],
+  ['share.coordinator.state.topic.replication.factor', 'SHORT'],
+  ['share.coordinator.state.topic.min.isr', 'SHORT'],
+  ['replica.lag.time.max.ms', 'LONG'],
+  ['log.cleaner.io.max.bytes.per.second', 'DOUBLE'],
+  ['log.dir', 'LIST'],
+]);
+
+/** What DescribeConfigs and CreateTopics both tell of a key. */
+export function configOf({ key: name, value, readOnly, source: configSource, sensitive: isSensitive }: Setting) {
+  return { name, value, readOnly, configSource, isSensitive };
+}
+
 /** Sets what is named, and takes back all else. */
 export const alterConfigs: Answer<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
   const changes = resources.map(async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
     const { settings } = await settingsOf(ports, { type, name }, undefined);
     const named = new Set(configs.map((config) => config.name));
-    const others = settings.filter(({ key, source }) => SET.has(source) && !named.has(key));
+    const others = settings.filter(({ key, source }) => (name === '' || SET.has(source)) && !named.has(key));
     const ops = [
       ...configs.map((config) => ({ key: config.name, type: AlterConfigOpType.SET, value: config.value ?? '' })),
       ...others.map(({ key }) => ({ key, type: AlterConfigOpType.DELETE, value: '' })),
@@ -210,16 +224,38 @@ export async function settingsOf(
     const { results } = await channel.client(v1.AdminServiceDefinition).describeConfigs(request);
     const { error, entries = [] } = results[0] ?? {};
     if (error !== undefined) return { error, settings: [] };
-    const settings = entries.filter(isWanted).map(({ source: from, value, sensitive, ...entry }) => {
+    const sourceOf = (from: v1.ConfigSource): number => {
       // What is set for all brokers is set for the one that is seen.
       const isForAll = isOne && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
-      const source = SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
-      return { ...entry, sensitive, value: sensitive ? null : shownValue({ ...entry, value }, entries), source };
+      return SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
+    };
+    const settings = entries.filter(isWanted).map((entry): Setting => {
+      const shown = ({ key, value, source }: v1.ConfigSynonym) => {
+        const text = entry.sensitive ? null : shownValue({ key, value, type: entry.type }, entries);
+        return { name: key, value: text, source: sourceOf(source) };
+      };
+      const places = (entry.synonyms?.places ?? [entry]).map(shown);
+      const { value, source } = shown(entry);
+      return {
+        ...entry,
+        value,
+        source,
+        synonyms: places.filter((one) => one.value !== null || one.source !== DEFAULT),
+      };
     });
+    // Of all brokers Kafka tells only what is set.
+    if (type === BROKER && name === '')
+      return { settings: settings.filter(({ source }) => source === FOR_ALL_BROKERS) };
     if (type !== GROUP) return { settings };
-    const set = { source: DYNAMIC_GROUP, readOnly: false, sensitive: false, documentation: '' };
-    const ofShares = (await shareSettingsOf(channel, name)).map(([key, value]) => {
-      return { key, value, ...set, type: Number.isInteger(Number(value)) ? 'INT' : 'STRING' };
+    const ofShares = (await shareSettingsOf(channel, name)).map(({ key, value, isSet }): Setting => {
+      const source = isSet ? DYNAMIC_GROUP : DEFAULT;
+      const about = {
+        type: /^\d+$/.test(value) ? 'INT' : 'STRING',
+        readOnly: false,
+        sensitive: false,
+        documentation: '',
+      };
+      return { key, value, source, ...about, synonyms: [{ name: key, value, source }] };
     });
     return { settings: [...settings, ...ofShares.filter(isWanted)] };
   } catch (error) {
@@ -234,12 +270,15 @@ const IN_HOURS: ReadonlyMap<string, string> = new Map([
   ['log.roll.jitter.hours', 'log.roll.jitter.ms'],
 ]);
 const HOUR_MS = 3_600_000;
+/** The greatest LONG of Kafka's, for which the greatest here stands. */
+const WITHOUT_END = '9223372036854775807';
 
 /** Over gRPC a key that is not set has an empty text, which clients of Kafka would parse as its type. */
 function shownValue(
   { key, value, type }: Pick<v1.ConfigEntry, 'key' | 'value' | 'type'>,
   entries: readonly v1.ConfigEntry[],
 ): string | null {
+  if (type === 'LONG' && value === String(Number.MAX_SAFE_INTEGER)) return WITHOUT_END;
   if (value !== '' || type === undefined || type === 'STRING' || type === 'LIST') return value;
   const finer = IN_HOURS.get(key);
   const ms = finer === undefined ? undefined : entries.find((entry) => entry.key === finer)?.value;

@@ -27,18 +27,25 @@ const KEYS: ReadonlyMap<string, ShareKey> = new Map([
 
 export const isShareKey = (key: string): boolean => KEYS.has(key);
 
-/** What is set for a share group, by key; nothing where there is none. */
+/** What is in force for a share group, by key; nothing where there is none. */
 export async function shareSettingsOf(
   channel: Channel,
   groupId: string,
-): Promise<readonly (readonly [string, string])[]> {
-  const config = await configOf(channel, groupId).catch(() => v1.ShareGroupSettings.create());
-  return [...KEYS].flatMap(([key, { field, names }]) => {
-    const value = field === 'autoOffsetReset' ? shareResetOf(config) : config[field];
-    // Of a pause 0 is a value.
-    const isSet = field === 'retryBackoffMs' ? value !== undefined : Boolean(value);
-    return isSet ? [[key, names?.[Number(value) - 1] ?? String(value)] as const] : [];
+): Promise<readonly { readonly key: string; readonly value: string; readonly isSet: boolean }[]> {
+  const { config, settings } = (await described(channel, groupId).catch(() => undefined)) ?? {};
+  return [...KEYS].flatMap(([key, known]) => {
+    const set = config && textOf(config, known);
+    const value = set ?? (settings && textOf(settings, known));
+    return value === undefined ? [] : { key, value, isSet: set !== undefined };
   });
+}
+
+/** Undefined: these settings leave it open. */
+function textOf(settings: v1.ShareGroupSettings, { field, names }: ShareKey): string | undefined {
+  const value = field === 'autoOffsetReset' ? shareResetOf(settings) : settings[field];
+  // Of a pause 0 is a value.
+  const isSet = field === 'retryBackoffMs' ? value !== undefined : Boolean(value);
+  return isSet ? (names?.[Number(value) - 1] ?? String(value)) : undefined;
 }
 
 /** Throws INVALID_CONFIG for a value that is none. */
@@ -47,7 +54,7 @@ export async function alterShareSettings(
   groupId: string,
   { ops, validateOnly }: { readonly ops: readonly v1.AlterConfigOp[]; readonly validateOnly: boolean },
 ): Promise<void> {
-  let config = await configOf(channel, groupId);
+  let config = (await described(channel, groupId))?.config ?? v1.ShareGroupSettings.create();
   for (const { key, type, value } of ops) {
     const known = KEYS.get(key);
     if (known === undefined) continue;
@@ -74,9 +81,9 @@ function valueOf(key: string, { isText, names }: ShareKey, value: string): strin
   throw new BarnabasError('INVALID_CONFIG', `${key} is ${names?.join(' or ') ?? 'a whole number'}, not ${value}`);
 }
 
-async function configOf(channel: Channel, groupId: string): Promise<v1.ShareGroupSettings> {
+async function described(channel: Channel, groupId: string): Promise<v1.DescribedShareGroup | undefined> {
   const { groups } = await channel.client(v1.ShareServiceDefinition).describeShareGroups({ groupIds: [groupId] });
-  const { config, error } = groups[0] ?? {};
+  const { error } = groups[0] ?? {};
   if (error !== undefined && error.code !== v1.ErrorCode.GROUP_ID_NOT_FOUND) throw errorFromProto(error);
-  return config ?? v1.ShareGroupSettings.create();
+  return groups[0];
 }

@@ -4,8 +4,7 @@ import { DONE, inOrder, told } from './answering.js';
 import type { Answer } from './answering.js';
 import { numbered, refusedAll } from './apis.js';
 import type { AdministrationPorts } from './apis.js';
-import { settingsOf, TOPIC } from './config-requests.js';
-import type { Setting } from './config-requests.js';
+import { configOf, settingsOf, TOPIC } from './config-requests.js';
 import type { KEYS } from './messages/table.js';
 import type { Requests } from './messages/types.js';
 
@@ -93,10 +92,7 @@ const DYNAMIC_TOPIC = 1;
 async function configsOf(ports: AdministrationPorts, name: string) {
   const { error, settings } = await settingsOf(ports, { type: TOPIC, name }, undefined);
   if (error !== undefined) return { topicConfigErrorCode: error.code, configs: null };
-  const configs = settings.map(({ key, value, readOnly, source, sensitive }: Setting) => {
-    return { name: key, value, readOnly, configSource: source, isSensitive: sensitive };
-  });
-  return { configs };
+  return { configs: settings.map(configOf) };
 }
 
 /** Until version 5 topics are named, then some may be known by their ids alone. */

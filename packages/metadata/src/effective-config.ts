@@ -41,15 +41,12 @@ export function distantBroker(id: string): ConfiguredBroker {
   return { id, entries: anyBroker.entries };
 }
 
-interface EffectiveValue {
-  readonly text: string;
-  readonly source: v1.ConfigSource;
-}
+const NOT_SET: v1.ConfigSynonym = { key: '', value: '', source: v1.ConfigSource.DEFAULT_CONFIG };
 
 /** A topic's values; without a broker, what a broker with built-in defaults would say. */
 export function effectiveTopicConfig(image: MetadataImage, topic: string, broker = anyBroker): TopicConfig {
   const keys = Object.keys(brokerSynonyms) as TopicConfigKey[];
-  return topicConfig.parse(Object.fromEntries(keys.map((key) => [key, topicValue(image, topic, key, broker).text])));
+  return topicConfig.parse(Object.fromEntries(keys.map((key) => [key, first(topicValues(image, topic, key, broker))])));
 }
 
 /** One of a topic's values: cheaper than all of them. */
@@ -59,7 +56,7 @@ export function effectiveTopicValue<K extends TopicConfigKey>(
   key: K,
   broker = anyBroker,
 ): TopicConfig[K] {
-  return topicConfig.parseValue(key, topicValue(image, topic, key, broker).text);
+  return topicConfig.parseValue(key, first(topicValues(image, topic, key, broker)));
 }
 
 /** One of a broker's own values that can change while it runs. */
@@ -68,17 +65,17 @@ export function effectiveBrokerRate(
   key: keyof typeof replicationThrottleKeys,
   broker = anyBroker,
 ): number {
-  return dynamicBrokerConfig.parseValue(key, brokerValue(image, key, broker).text);
+  return dynamicBrokerConfig.parseValue(key, first(brokerValues(image, key, broker)));
 }
 
 /** The directories of a broker that get no new logs; ALL_LOG_DIRS stands for each of them. */
 export function cordonedLogDirs(image: MetadataImage, broker = anyBroker): readonly string[] {
-  return dynamicBrokerConfig.parseValue('cordoned.log.dirs', brokerValue(image, 'cordoned.log.dirs', broker).text);
+  return dynamicBrokerConfig.parseValue('cordoned.log.dirs', first(brokerValues(image, 'cordoned.log.dirs', broker)));
 }
 
 /** What the broker with this id was told to log at while it runs; with id '', what all are told. Null: nothing. */
 export function dynamicLogLevel(image: MetadataImage, brokerId: string): LogLevelSetting {
-  const { text } = brokerValue(image, 'log.level', distantBroker(brokerId));
+  const text = first(brokerValues(image, 'log.level', distantBroker(brokerId)));
   return text === '' ? null : dynamicBrokerConfig.parseValue('log.level', text);
 }
 
@@ -89,10 +86,9 @@ export function describeTopicConfig(
   keys: readonly string[],
   broker = anyBroker,
 ): v1.ConfigEntry[] {
-  return select(topicConfig.describe(), keys).map(({ key, doc, sensitive, type }) => {
-    const { text, source } = topicValue(image, topic, key as TopicConfigKey, broker);
-    return { key, value: text, source, readOnly: false, sensitive, documentation: doc, type };
-  });
+  return select(topicConfig.describe(), keys).map((key) =>
+    entryOf({ ...key, dynamic: true }, [...topicValues(image, topic, key.key as TopicConfigKey, broker)]),
+  );
 }
 
 /** A broker's configuration as DescribeConfigs answers it; without a broker, the default of all brokers. */
@@ -101,30 +97,43 @@ export function describeBrokerConfig(
   keys: readonly string[],
   broker = anyBroker,
 ): v1.ConfigEntry[] {
-  return select([...broker.entries.values()], keys).map((entry) => {
-    const { text, source } = brokerValue(image, entry.key, broker);
-    const { key, doc, sensitive, dynamic, type } = entry;
-    return { key, value: sensitive ? '' : text, source, readOnly: !dynamic, sensitive, documentation: doc, type };
-  });
+  return select([...broker.entries.values()], keys).map((key) =>
+    entryOf(key, [...brokerValues(image, key.key, broker)]),
+  );
 }
 
-/** A subscription to clients' metrics, or a consumer group: they need not exist, and have defaults then. */
+/**
+ * A subscription to clients' metrics, or a consumer group: they need not exist, and have defaults then. Those of a group are the
+ * broker's keys `group.*`.
+ */
 export function describeOwnConfig(
   image: MetadataImage,
   resource: ConfigResource & { readonly type: 'client-metrics' | 'group' },
   keys: readonly string[],
+  broker = anyBroker,
 ): v1.ConfigEntry[] {
   const set = image.configs.of(resource);
-  const [definition, dynamic] =
-    resource.type === 'group'
-      ? [groupConfig, v1.ConfigSource.DYNAMIC_GROUP_CONFIG]
-      : [clientMetricsConfig, v1.ConfigSource.DYNAMIC_CLIENT_METRICS_CONFIG];
-  return select(definition.describe(), keys).map(({ key, doc, defaultValue, type }) => {
+  const isGroup = resource.type === 'group';
+  const source = isGroup ? v1.ConfigSource.DYNAMIC_GROUP_CONFIG : v1.ConfigSource.DYNAMIC_CLIENT_METRICS_CONFIG;
+  return select((isGroup ? groupConfig : clientMetricsConfig).describe(), keys).map((about) => {
+    const { key, defaultValue } = about;
     const value = set.get(key);
-    const source = value === undefined ? v1.ConfigSource.DEFAULT_CONFIG : dynamic;
-    const about = { readOnly: false, sensitive: false, documentation: doc, type };
-    return { key, value: value ?? defaultValue ?? '', source, ...about };
+    const defaults = isGroup
+      ? brokerValues(image, `group.${key}`, broker)
+      : [{ key, value: defaultValue ?? '', source: v1.ConfigSource.DEFAULT_CONFIG }];
+    const places = value === undefined ? [...defaults] : [{ key, value, source }, ...defaults];
+    return entryOf({ ...about, dynamic: true }, places);
   });
+}
+
+/** `found`: the one that counts comes first. */
+function entryOf(
+  { key, doc, sensitive, dynamic, type }: Omit<ConfigEntry, 'value' | 'source'>,
+  found: readonly v1.ConfigSynonym[],
+): v1.ConfigEntry {
+  const places = found.map((place) => (sensitive ? { ...place, value: '' } : place));
+  const [{ value, source } = NOT_SET] = places;
+  return { key, value, source, readOnly: !dynamic, sensitive, documentation: doc, type, synonyms: { places } };
 }
 
 function select<E extends { readonly key: string }>(entries: readonly E[], keys: readonly string[]): readonly E[] {
@@ -132,26 +141,30 @@ function select<E extends { readonly key: string }>(entries: readonly E[], keys:
   return wanted.size === 0 ? entries : entries.filter(({ key }) => wanted.has(key));
 }
 
-function topicValue(
+/** The text that counts. */
+function first([{ value } = NOT_SET]: Iterable<v1.ConfigSynonym>): string {
+  return value;
+}
+
+/** From the most specific place on. */
+function* topicValues(
   image: MetadataImage,
   topic: string,
   key: TopicConfigKey,
   broker: ConfiguredBroker,
-): EffectiveValue {
-  const own = image.configs.of({ type: 'topic', name: topic }).get(key);
-  if (own !== undefined) return { text: own, source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG };
-  return brokerValue(image, brokerSynonyms[key], broker);
+): Generator<v1.ConfigSynonym> {
+  const value = image.configs.of({ type: 'topic', name: topic }).get(key);
+  if (value !== undefined) yield { key, value, source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG };
+  yield* brokerValues(image, brokerSynonyms[key], broker);
 }
 
-function brokerValue(image: MetadataImage, key: string, broker: ConfiguredBroker): EffectiveValue {
+function* brokerValues(image: MetadataImage, key: string, broker: ConfiguredBroker): Generator<v1.ConfigSynonym> {
   const own = broker.id === '' ? undefined : image.configs.of({ type: 'broker', name: broker.id }).get(key);
-  if (own !== undefined) return { text: own, source: v1.ConfigSource.DYNAMIC_BROKER_CONFIG };
+  if (own !== undefined) yield { key, value: own, source: v1.ConfigSource.DYNAMIC_BROKER_CONFIG };
   const shared = image.configs.of({ type: 'broker', name: '' }).get(key);
-  if (shared !== undefined) return { text: shared, source: v1.ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG };
+  if (shared !== undefined) yield { key, value: shared, source: v1.ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG };
   const given = broker.entries.get(key) ?? anyBroker.entries.get(key);
   const isDefault = given === undefined || given.source === 'default';
-  return {
-    text: given?.value ?? '',
-    source: isDefault ? v1.ConfigSource.DEFAULT_CONFIG : v1.ConfigSource.STATIC_BROKER_CONFIG,
-  };
+  const source = isDefault ? v1.ConfigSource.DEFAULT_CONFIG : v1.ConfigSource.STATIC_BROKER_CONFIG;
+  yield { key, value: given?.value ?? '', source };
 }

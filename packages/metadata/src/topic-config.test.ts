@@ -101,6 +101,12 @@ test('the most specific value wins, and its source is told', () => {
   expect(told(1)).toEqual(['3', ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG]);
   expect(told(2)).toEqual(['2', ConfigSource.DYNAMIC_BROKER_CONFIG]);
   expect(told(3)).toEqual(['1', ConfigSource.DYNAMIC_TOPIC_CONFIG]);
+  expect(describeTopicConfig(imageWith(layers), 'clicks', ['retention.ms'], broker)[0]?.synonyms?.places).toEqual([
+    { key: 'retention.ms', value: '1', source: ConfigSource.DYNAMIC_TOPIC_CONFIG },
+    { key: 'log.retention.ms', value: '2', source: ConfigSource.DYNAMIC_BROKER_CONFIG },
+    { key: 'log.retention.ms', value: '3', source: ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG },
+    { key: 'log.retention.ms', value: '4', source: ConfigSource.STATIC_BROKER_CONFIG },
+  ]);
   // Another broker has none of this broker's own.
   expect(effectiveTopicConfig(imageWith(layers.slice(1, 2)), 'clicks')['retention.ms']).toBe(604_800_000);
 });
@@ -114,7 +120,7 @@ test('a broker tells its own keys, and hides secrets', () => {
   const image = imageWith([['broker', '', 'log.retention.ms', '3']]);
   expect(describeBrokerConfig(image, [], configuredBroker(1, entries))).toMatchObject([
     { key: 'log.dir', value: '/data', source: v1.ConfigSource.STATIC_BROKER_CONFIG, readOnly: true },
-    { key: 'ssl.key', value: '', sensitive: true },
+    { key: 'ssl.key', value: '', sensitive: true, synonyms: { places: [{ value: '' }] } },
     { key: 'log.retention.ms', value: '3', source: v1.ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG, readOnly: false },
   ]);
   expect(describeBrokerConfig(image, ['log.dir'], configuredBroker(1, entries))).toHaveLength(1);

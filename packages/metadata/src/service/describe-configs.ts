@@ -1,8 +1,8 @@
 /**
  * AdminService/DescribeConfigs, the same on brokers and gateways. The answer for each resource comes from:
- *   a topic      this broker, or for a gateway any broker that serves
- *   a broker     that broker
- *   all brokers  the metadata log
+ *   a topic or group  this broker, or for a gateway any broker that serves
+ *   a broker          that broker
+ *   all brokers       the metadata log
  *
  * Errors, each for its resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION,
  * BROKER_ID_NOT_REGISTERED, INVALID_REQUEST (unknown kind of resource), and whatever a call to another
@@ -71,12 +71,14 @@ type Route =
 /** Who knows the configuration of a resource. */
 function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.ConfigResource): Route {
   const { image } = source;
+  const atAnyBroker = (describe: (keys: readonly string[]) => v1.ConfigEntry[]): Route => {
+    const other = broker === undefined ? [...image.brokers.values()].find(({ fenced }) => !fenced) : undefined;
+    return other === undefined ? { kind: 'here', describe } : { kind: 'there', broker: other };
+  };
   switch (type) {
     case v1.ConfigResourceType.TOPIC: {
       if (image.topics.named(name) === undefined) throw missingTopic(name);
-      const other = broker === undefined ? [...image.brokers.values()].find(({ fenced }) => !fenced) : undefined;
-      if (other !== undefined) return { kind: 'there', broker: other };
-      return { kind: 'here', describe: (keys) => describeTopicConfig(image, name, keys, broker) };
+      return atAnyBroker((keys) => describeTopicConfig(image, name, keys, broker));
     }
     case v1.ConfigResourceType.BROKER: {
       if (name === '') return { kind: 'here', describe: (keys) => describeBrokerConfig(image, keys) };
@@ -88,7 +90,7 @@ function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.
     case v1.ConfigResourceType.CLIENT_METRICS:
       return { kind: 'here', describe: (keys) => describeOwnConfig(image, { type: 'client-metrics', name }, keys) };
     case v1.ConfigResourceType.GROUP:
-      return { kind: 'here', describe: (keys) => describeOwnConfig(image, { type: 'group', name }, keys) };
+      return atAnyBroker((keys) => describeOwnConfig(image, { type: 'group', name }, keys, broker));
     case v1.ConfigResourceType.USER:
     case v1.ConfigResourceType.ACL:
     case v1.ConfigResourceType.MIRROR:

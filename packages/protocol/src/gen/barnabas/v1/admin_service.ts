@@ -365,7 +365,27 @@ export interface ConfigEntry {
    * What values it has, as Kafka calls it: BOOLEAN, STRING, INT, LONG, DOUBLE, LIST or PASSWORD. Absent: an earlier release
    * has answered.
    */
-  type?: string | undefined;
+  type?:
+    | string
+    | undefined;
+  /** Absent: an earlier release has answered. */
+  synonyms?: ConfigSynonyms | undefined;
+}
+
+/** The places that have a value for a key. */
+export interface ConfigSynonyms {
+  /** The one that counts comes first; each of the others counts once those before it are taken back. */
+  places: ConfigSynonym[];
+}
+
+/** A value for a key in one place. */
+export interface ConfigSynonym {
+  /** The key's name there: log.retention.ms on a broker, for retention.ms of a topic. */
+  key: string;
+  /** As text; empty for sensitive ones. */
+  value: string;
+  /** The place. */
+  source: ConfigSource;
 }
 
 /** Asks for changes. */
@@ -2507,7 +2527,16 @@ export const DescribeConfigsResult = {
 };
 
 function createBaseConfigEntry(): ConfigEntry {
-  return { key: "", value: "", source: 0, readOnly: false, sensitive: false, documentation: "", type: undefined };
+  return {
+    key: "",
+    value: "",
+    source: 0,
+    readOnly: false,
+    sensitive: false,
+    documentation: "",
+    type: undefined,
+    synonyms: undefined,
+  };
 }
 
 export const ConfigEntry = {
@@ -2532,6 +2561,9 @@ export const ConfigEntry = {
     }
     if (message.type !== undefined) {
       writer.uint32(58).string(message.type);
+    }
+    if (message.synonyms !== undefined) {
+      ConfigSynonyms.encode(message.synonyms, writer.uint32(66).fork()).ldelim();
     }
     return writer;
   },
@@ -2592,6 +2624,13 @@ export const ConfigEntry = {
 
           message.type = reader.string();
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.synonyms = ConfigSynonyms.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2613,6 +2652,121 @@ export const ConfigEntry = {
     message.sensitive = object.sensitive ?? false;
     message.documentation = object.documentation ?? "";
     message.type = object.type ?? undefined;
+    message.synonyms = (object.synonyms !== undefined && object.synonyms !== null)
+      ? ConfigSynonyms.fromPartial(object.synonyms)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseConfigSynonyms(): ConfigSynonyms {
+  return { places: [] };
+}
+
+export const ConfigSynonyms = {
+  encode(message: ConfigSynonyms, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.places) {
+      ConfigSynonym.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ConfigSynonyms {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseConfigSynonyms();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.places.push(ConfigSynonym.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ConfigSynonyms>): ConfigSynonyms {
+    return ConfigSynonyms.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ConfigSynonyms>): ConfigSynonyms {
+    const message = createBaseConfigSynonyms();
+    message.places = object.places?.map((e) => ConfigSynonym.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseConfigSynonym(): ConfigSynonym {
+  return { key: "", value: "", source: 0 };
+}
+
+export const ConfigSynonym = {
+  encode(message: ConfigSynonym, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    if (message.source !== 0) {
+      writer.uint32(24).int32(message.source);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ConfigSynonym {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseConfigSynonym();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.source = reader.int32() as any;
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ConfigSynonym>): ConfigSynonym {
+    return ConfigSynonym.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ConfigSynonym>): ConfigSynonym {
+    const message = createBaseConfigSynonym();
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    message.source = object.source ?? 0;
     return message;
   },
 };
