@@ -24,7 +24,7 @@ import {
   electLeaders,
   listPartitionReassignments,
 } from './placement-requests.js';
-import { addVoter, describeQuorum, removeVoter, updateFeatures } from './quorum-requests.js';
+import { addVoter, describeQuorum, removeVoter, unregisterController, updateFeatures } from './quorum-requests.js';
 import { alterClientQuotas, describeClientQuotas } from './quota-requests.js';
 import {
   alterShareOffsets,
@@ -32,7 +32,7 @@ import {
   describeShareGroups,
   describeShareOffsets,
 } from './share-administration.js';
-import { describeStreamsGroups } from './streams-administration.js';
+import { describeStreamsGroups, updateTopologyDescription } from './streams-administration.js';
 import { getTelemetrySubscriptions, pushTelemetry } from './telemetry-requests.js';
 import { createToken, describeTokens, expireToken, renewToken } from './token-requests.js';
 import { createPartitions, createTopics, deleteRecords, deleteTopics } from './topic-requests.js';
@@ -82,12 +82,14 @@ export const ADMINISTRATION: ReadonlyMap<number, Administration> = new Map([
   answered(KEYS.unregisterBroker, unregisterBroker),
   answered(KEYS.addRaftVoter, addVoter),
   answered(KEYS.removeRaftVoter, removeVoter),
+  answered(KEYS.unregisterController, unregisterController),
   answered(KEYS.describeLogDirs, describeLogDirs),
   answered(KEYS.listGroups, listGroups),
   answered(KEYS.describeGroups, describeGroups),
   answered(KEYS.consumerGroupDescribe, describeConsumerGroups),
   answered(KEYS.shareGroupDescribe, describeShareGroups),
   answered(KEYS.streamsGroupDescribe, describeStreamsGroups),
+  answered(KEYS.streamsGroupTopologyDescriptionUpdate, updateTopologyDescription),
   answered(KEYS.describeShareGroupOffsets, describeShareOffsets),
   answered(KEYS.alterShareGroupOffsets, alterShareOffsets),
   answered(KEYS.deleteShareGroupOffsets, deleteShareOffsets),

@@ -1,5 +1,5 @@
 /** How groups commit offsets and ask for them, over Kafka's protocol (offsets.ts): topics have names, or ids in newer versions. */
-import type { v1 } from '@barnabas/protocol';
+import { v1 } from '@barnabas/protocol';
 import { inOrder } from './answering.js';
 import type { Answer } from './answering.js';
 import { gathered, numbered, passingAs } from './apis.js';
@@ -94,7 +94,8 @@ const shown = ({ partition, offset, leaderEpoch, metadata, code }: Found) => ({
   committedOffset: offset,
   committedLeaderEpoch: leaderEpoch,
   metadata,
-  errorCode: code,
+  // In Kafka a topic that is not there yet has no offsets. Told of an error, Java's consumers end.
+  errorCode: code === v1.ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? 0 : code,
 });
 
 async function placesOf(ports: OffsetPorts, group: Group, requireStable: boolean) {

@@ -40,7 +40,9 @@ export const alterPartitionReassignments: Answer<typeof KEYS.alterPartitionReass
 ) => {
   if (!cluster.hasBrokers) return { ...told(BY_HAND), allowReplicationFactorChange };
   const partitions = topics.flatMap(({ name: topic, partitions: asked }) =>
-    asked.map(({ partitionIndex: partition, replicas }) => ({ topic, partition, replicas: [...(replicas ?? [])] })),
+    asked
+      .filter(({ replicas }) => replicas?.length !== 0)
+      .map(({ partitionIndex: partition, replicas }) => ({ topic, partition, replicas: [...(replicas ?? [])] })),
   );
   const { results } = await channel
     .client(v1.AdminServiceDefinition)
@@ -53,10 +55,15 @@ export const alterPartitionReassignments: Answer<typeof KEYS.alterPartitionReass
   const next = inOrder(results);
   const responses = topics.map(({ name, partitions: asked }) => ({
     name,
-    partitions: asked.map(({ partitionIndex }) => ({ partitionIndex, ...told(next()?.error) })),
+    partitions: asked.map(({ partitionIndex, replicas }) => {
+      return { partitionIndex, ...told(replicas?.length === 0 ? NO_REPLICAS : next()?.error) };
+    }),
   }));
   return { allowReplicationFactorChange, responses };
 };
+
+/** Over gRPC an empty list cancels a reassignment, for which Kafka's clients send null. */
+const NO_REPLICAS = { code: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT, message: 'name one replica at least' };
 
 export const listPartitionReassignments: Answer<typeof KEYS.listPartitionReassignments> = async (
   { channel },

@@ -46,6 +46,7 @@ const WITH_TRUE_EPOCH = 12;
 const ACKS: ReadonlyMap<number, v1.Acks> = new Map([
   [0, v1.Acks.NONE],
   [1, v1.Acks.LEADER],
+  [-1, v1.Acks.ALL],
 ]);
 const NO_RECORDS = Buffer.alloc(0);
 const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'the leader gave no result');
@@ -73,8 +74,8 @@ export class Producing {
     const routes = new Map<Channel, Part[]>();
     for (const { name, topicId, parts } of topics) {
       for (const part of parts) {
-        if (name === undefined) part.result = unknownId(topicId);
-        else this.#route(routes, part, transactionalId !== null);
+        part.result = name === undefined ? unknownId(topicId) : faultOf(part, acks);
+        if (part.result === undefined) this.#route(routes, part, transactionalId !== null);
       }
     }
     const terms = { acks: ACKS.get(acks) ?? v1.Acks.ALL, timeoutMs, transactionalId: transactionalId ?? undefined };
@@ -169,6 +170,14 @@ export class Producing {
     this.#lines.set(channel, line);
     return line;
   }
+}
+
+/** What a request over gRPC could not say, or would be refused for as a whole. */
+function faultOf({ records }: Part, acks: number): BarnabasError | undefined {
+  if (!ACKS.has(acks)) return new BarnabasError('INVALID_REQUIRED_ACKS', `acks is 0, 1 or -1 (all), not ${acks}`);
+  return records.length === 0
+    ? new BarnabasError('INVALID_RECORD', 'a partition of the request has no batch')
+    : undefined;
 }
 
 const codeOf = (result: Part['result']): number =>

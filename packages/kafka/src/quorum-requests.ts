@@ -1,5 +1,5 @@
 /** The controllers' quorum and the features of the cluster, as Kafka's tools describe them. */
-import { v1 } from '@barnabas/protocol';
+import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { DONE, told } from './answering.js';
 import type { Answer } from './answering.js';
 import type { Channel, ServiceClient } from '@barnabas/rpc';
@@ -52,6 +52,18 @@ export const removeVoter: Answer<typeof KEYS.removeRaftVoter> = async ({ channel
   const { clusterId, voterId: id, voterDirectoryId: directoryId } = request;
   const admin = channel.client(v1.AdminServiceDefinition);
   return changed(admin, clusterId, () => admin.removeVoter({ id, directoryId, timeoutMs: 0 }));
+};
+
+/** A controller is known for as long as it is a voter, or follows the quorum: nothing is left of it to remove. */
+export const unregisterController: Answer<typeof KEYS.unregisterController> = async (ports, { controllerId }) => {
+  if (!ports.permits({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
+    return told({ code: v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED, message: 'this needs ALTER on the cluster' });
+  }
+  const quorum = await ports.channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
+  if ('code' in quorum) return told(quorum);
+  if (!quorum.voters.some(({ id }) => id === controllerId)) return DONE;
+  const message = `controller ${controllerId} is a voter: remove it from the quorum first`;
+  return told({ code: v1.ErrorCode.INVALID_REQUEST, message });
 };
 
 /** `clusterId`: of the cluster that is meant; null: whichever this is. */

@@ -16,6 +16,8 @@ const internal = (topics: readonly v1.StreamsInternalTopic[]) =>
   topics.map(({ configs, ...topic }) => ({ ...topic, topicConfigs: pairs(configs) }));
 
 const ASSIGNOR = 'sticky';
+/** Of the description of a topology. */
+const [NOT_REQUESTED, NOT_STORED] = [0, 1];
 const NO_TASKS = v1.StreamsTasks.create();
 
 export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = async (ports, asked) => {
@@ -36,6 +38,7 @@ export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = a
         assignmentEpoch: targetEpoch,
         assignorName: ASSIGNOR,
         authorizedOperations: operationsOf(ports, asked, groupId),
+        topologyDescriptionStatus: asked.includeTopologyDescription ? NOT_STORED : NOT_REQUESTED,
         topology: topology && {
           epoch: topology.epoch,
           subtopologies: topology.subtopologies.map((subtopology) => ({
@@ -59,3 +62,7 @@ export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = a
     }),
   };
 };
+
+/** As a broker of Kafka answers that has no plug-in for descriptions (KIP-1331). Heartbeats ask no member for one. */
+export const updateTopologyDescription: Answer<typeof KEYS.streamsGroupTopologyDescriptionUpdate> = async () =>
+  told({ code: v1.ErrorCode.UNSUPPORTED_VERSION, message: 'brokers keep no descriptions of topologies: send none' });
