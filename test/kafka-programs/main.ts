@@ -1,10 +1,11 @@
 /**
  * `npm run kafka-programs`: programs of Apache Kafka run unchanged over the brokers' ports for Kafka clients, and are killed
  * meanwhile. `-- --only streams` runs a part of them, `--at gateways` leads them to gateways, `--minutes 20` kills brokers
- * for so long (part `kills`, default 1). The parts `replicas`, `exporter` and `console` are always at brokers.
- * Needs Java 17 and Maven; `exporter` needs Go, `console` Python and tmux. Exit: 0 all is right, 1 it is not.
+ * for so long (part `kills`, default 1). The parts `answers`, `replicas`, `exporter` and `console` are always at brokers.
+ * Needs Java 17 and Maven; `answers` and `exporter` need Go, `console` Python and tmux. Exit: 0 all is right, 1 it is not.
  */
 import { parseArgs } from 'node:util';
+import { compareAnswers } from './answers/compare.js';
 import { Cluster } from './cluster.js';
 import { moveLines } from './connect.js';
 import { useConsole } from './console.js';
@@ -45,6 +46,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   queues: workTogether,
   'mirror-maker': copyTopics,
   tools: useTools,
+  answers: (_, step) => compareAnswers(step),
   replicas: (_, step) => moveReplicas(step),
   exporter: (_, step) => exportMetrics(step),
   console: (_, step) => useConsole(step),

@@ -1716,7 +1716,9 @@ type ConfigEntry struct {
 	Documentation string `protobuf:"bytes,6,opt,name=documentation,proto3" json:"documentation,omitempty"`
 	// What values it has, as Kafka calls it: BOOLEAN, STRING, INT, LONG, DOUBLE, LIST or PASSWORD. Absent: an earlier release
 	// has answered.
-	Type          *string `protobuf:"bytes,7,opt,name=type,proto3,oneof" json:"type,omitempty"`
+	Type *string `protobuf:"bytes,7,opt,name=type,proto3,oneof" json:"type,omitempty"`
+	// Absent: an earlier release has answered.
+	Synonyms      *ConfigSynonyms `protobuf:"bytes,8,opt,name=synonyms,proto3,oneof" json:"synonyms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1800,6 +1802,123 @@ func (x *ConfigEntry) GetType() string {
 	return ""
 }
 
+func (x *ConfigEntry) GetSynonyms() *ConfigSynonyms {
+	if x != nil {
+		return x.Synonyms
+	}
+	return nil
+}
+
+// The places that have a value for a key.
+type ConfigSynonyms struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The one that counts comes first; each of the others counts once those before it are taken back.
+	Places        []*ConfigSynonym `protobuf:"bytes,1,rep,name=places,proto3" json:"places,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigSynonyms) Reset() {
+	*x = ConfigSynonyms{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigSynonyms) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigSynonyms) ProtoMessage() {}
+
+func (x *ConfigSynonyms) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigSynonyms.ProtoReflect.Descriptor instead.
+func (*ConfigSynonyms) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ConfigSynonyms) GetPlaces() []*ConfigSynonym {
+	if x != nil {
+		return x.Places
+	}
+	return nil
+}
+
+// A value for a key in one place.
+type ConfigSynonym struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key's name there: log.retention.ms on a broker, for retention.ms of a topic.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// As text; empty for sensitive ones.
+	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// The place.
+	Source        ConfigSource `protobuf:"varint,3,opt,name=source,proto3,enum=barnabas.v1.ConfigSource" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigSynonym) Reset() {
+	*x = ConfigSynonym{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigSynonym) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigSynonym) ProtoMessage() {}
+
+func (x *ConfigSynonym) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigSynonym.ProtoReflect.Descriptor instead.
+func (*ConfigSynonym) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ConfigSynonym) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ConfigSynonym) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *ConfigSynonym) GetSource() ConfigSource {
+	if x != nil {
+		return x.Source
+	}
+	return ConfigSource_CONFIG_SOURCE_UNSPECIFIED
+}
+
 // Asks for changes.
 type IncrementalAlterConfigsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1813,7 +1932,7 @@ type IncrementalAlterConfigsRequest struct {
 
 func (x *IncrementalAlterConfigsRequest) Reset() {
 	*x = IncrementalAlterConfigsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1825,7 +1944,7 @@ func (x *IncrementalAlterConfigsRequest) String() string {
 func (*IncrementalAlterConfigsRequest) ProtoMessage() {}
 
 func (x *IncrementalAlterConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1838,7 +1957,7 @@ func (x *IncrementalAlterConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementalAlterConfigsRequest.ProtoReflect.Descriptor instead.
 func (*IncrementalAlterConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *IncrementalAlterConfigsRequest) GetResources() []*AlterConfigsResource {
@@ -1868,7 +1987,7 @@ type AlterConfigsResource struct {
 
 func (x *AlterConfigsResource) Reset() {
 	*x = AlterConfigsResource{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1999,7 @@ func (x *AlterConfigsResource) String() string {
 func (*AlterConfigsResource) ProtoMessage() {}
 
 func (x *AlterConfigsResource) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +2012,7 @@ func (x *AlterConfigsResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsResource.ProtoReflect.Descriptor instead.
 func (*AlterConfigsResource) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AlterConfigsResource) GetResource() *ConfigResource {
@@ -1925,7 +2044,7 @@ type AlterConfigOp struct {
 
 func (x *AlterConfigOp) Reset() {
 	*x = AlterConfigOp{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1937,7 +2056,7 @@ func (x *AlterConfigOp) String() string {
 func (*AlterConfigOp) ProtoMessage() {}
 
 func (x *AlterConfigOp) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +2069,7 @@ func (x *AlterConfigOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigOp.ProtoReflect.Descriptor instead.
 func (*AlterConfigOp) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AlterConfigOp) GetKey() string {
@@ -1987,7 +2106,7 @@ type IncrementalAlterConfigsResponse struct {
 
 func (x *IncrementalAlterConfigsResponse) Reset() {
 	*x = IncrementalAlterConfigsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2118,7 @@ func (x *IncrementalAlterConfigsResponse) String() string {
 func (*IncrementalAlterConfigsResponse) ProtoMessage() {}
 
 func (x *IncrementalAlterConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2131,7 @@ func (x *IncrementalAlterConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementalAlterConfigsResponse.ProtoReflect.Descriptor instead.
 func (*IncrementalAlterConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *IncrementalAlterConfigsResponse) GetResults() []*IncrementalAlterConfigsResult {
@@ -2042,7 +2161,7 @@ type IncrementalAlterConfigsResult struct {
 
 func (x *IncrementalAlterConfigsResult) Reset() {
 	*x = IncrementalAlterConfigsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2173,7 @@ func (x *IncrementalAlterConfigsResult) String() string {
 func (*IncrementalAlterConfigsResult) ProtoMessage() {}
 
 func (x *IncrementalAlterConfigsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2186,7 @@ func (x *IncrementalAlterConfigsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementalAlterConfigsResult.ProtoReflect.Descriptor instead.
 func (*IncrementalAlterConfigsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *IncrementalAlterConfigsResult) GetResource() *ConfigResource {
@@ -2099,7 +2218,7 @@ type AlterPartitionReassignmentsRequest struct {
 
 func (x *AlterPartitionReassignmentsRequest) Reset() {
 	*x = AlterPartitionReassignmentsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2230,7 @@ func (x *AlterPartitionReassignmentsRequest) String() string {
 func (*AlterPartitionReassignmentsRequest) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2243,7 @@ func (x *AlterPartitionReassignmentsRequest) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use AlterPartitionReassignmentsRequest.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AlterPartitionReassignmentsRequest) GetPartitions() []*PartitionReassignment {
@@ -2164,7 +2283,7 @@ type PartitionReassignment struct {
 
 func (x *PartitionReassignment) Reset() {
 	*x = PartitionReassignment{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2295,7 @@ func (x *PartitionReassignment) String() string {
 func (*PartitionReassignment) ProtoMessage() {}
 
 func (x *PartitionReassignment) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2308,7 @@ func (x *PartitionReassignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionReassignment.ProtoReflect.Descriptor instead.
 func (*PartitionReassignment) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PartitionReassignment) GetTopic() string {
@@ -2226,7 +2345,7 @@ type AlterPartitionReassignmentsResponse struct {
 
 func (x *AlterPartitionReassignmentsResponse) Reset() {
 	*x = AlterPartitionReassignmentsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2357,7 @@ func (x *AlterPartitionReassignmentsResponse) String() string {
 func (*AlterPartitionReassignmentsResponse) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2370,7 @@ func (x *AlterPartitionReassignmentsResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use AlterPartitionReassignmentsResponse.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AlterPartitionReassignmentsResponse) GetResults() []*PartitionReassignmentResult {
@@ -2283,7 +2402,7 @@ type PartitionReassignmentResult struct {
 
 func (x *PartitionReassignmentResult) Reset() {
 	*x = PartitionReassignmentResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2414,7 @@ func (x *PartitionReassignmentResult) String() string {
 func (*PartitionReassignmentResult) ProtoMessage() {}
 
 func (x *PartitionReassignmentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2427,7 @@ func (x *PartitionReassignmentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionReassignmentResult.ProtoReflect.Descriptor instead.
 func (*PartitionReassignmentResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PartitionReassignmentResult) GetTopic() string {
@@ -2345,7 +2464,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2476,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2489,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -2398,7 +2517,7 @@ type ListPartitionReassignmentsRequest struct {
 
 func (x *ListPartitionReassignmentsRequest) Reset() {
 	*x = ListPartitionReassignmentsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2529,7 @@ func (x *ListPartitionReassignmentsRequest) String() string {
 func (*ListPartitionReassignmentsRequest) ProtoMessage() {}
 
 func (x *ListPartitionReassignmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2542,7 @@ func (x *ListPartitionReassignmentsRequest) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use ListPartitionReassignmentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPartitionReassignmentsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListPartitionReassignmentsRequest) GetTopics() []*TopicPartitions {
@@ -2444,7 +2563,7 @@ type ListPartitionReassignmentsResponse struct {
 
 func (x *ListPartitionReassignmentsResponse) Reset() {
 	*x = ListPartitionReassignmentsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2575,7 @@ func (x *ListPartitionReassignmentsResponse) String() string {
 func (*ListPartitionReassignmentsResponse) ProtoMessage() {}
 
 func (x *ListPartitionReassignmentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2588,7 @@ func (x *ListPartitionReassignmentsResponse) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use ListPartitionReassignmentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPartitionReassignmentsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListPartitionReassignmentsResponse) GetReassignments() []*OngoingReassignment {
@@ -2498,7 +2617,7 @@ type OngoingReassignment struct {
 
 func (x *OngoingReassignment) Reset() {
 	*x = OngoingReassignment{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2629,7 @@ func (x *OngoingReassignment) String() string {
 func (*OngoingReassignment) ProtoMessage() {}
 
 func (x *OngoingReassignment) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2642,7 @@ func (x *OngoingReassignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OngoingReassignment.ProtoReflect.Descriptor instead.
 func (*OngoingReassignment) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OngoingReassignment) GetTopic() string {
@@ -2576,7 +2695,7 @@ type ElectLeadersRequest struct {
 
 func (x *ElectLeadersRequest) Reset() {
 	*x = ElectLeadersRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2588,7 +2707,7 @@ func (x *ElectLeadersRequest) String() string {
 func (*ElectLeadersRequest) ProtoMessage() {}
 
 func (x *ElectLeadersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2601,7 +2720,7 @@ func (x *ElectLeadersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeadersRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{34}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ElectLeadersRequest) GetType() ElectionType {
@@ -2638,7 +2757,7 @@ type ElectLeadersResponse struct {
 
 func (x *ElectLeadersResponse) Reset() {
 	*x = ElectLeadersResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2769,7 @@ func (x *ElectLeadersResponse) String() string {
 func (*ElectLeadersResponse) ProtoMessage() {}
 
 func (x *ElectLeadersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2782,7 @@ func (x *ElectLeadersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeadersResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{35}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ElectLeadersResponse) GetResults() []*ElectLeadersResult {
@@ -2698,7 +2817,7 @@ type ElectLeadersResult struct {
 
 func (x *ElectLeadersResult) Reset() {
 	*x = ElectLeadersResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2829,7 @@ func (x *ElectLeadersResult) String() string {
 func (*ElectLeadersResult) ProtoMessage() {}
 
 func (x *ElectLeadersResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2842,7 @@ func (x *ElectLeadersResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersResult.ProtoReflect.Descriptor instead.
 func (*ElectLeadersResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{36}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ElectLeadersResult) GetTopic() string {
@@ -2765,7 +2884,7 @@ type DescribeReplicasRequest struct {
 
 func (x *DescribeReplicasRequest) Reset() {
 	*x = DescribeReplicasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[37]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2777,7 +2896,7 @@ func (x *DescribeReplicasRequest) String() string {
 func (*DescribeReplicasRequest) ProtoMessage() {}
 
 func (x *DescribeReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[37]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2790,7 +2909,7 @@ func (x *DescribeReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{37}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DescribeReplicasRequest) GetTopics() []*TopicPartitions {
@@ -2811,7 +2930,7 @@ type DescribeReplicasResponse struct {
 
 func (x *DescribeReplicasResponse) Reset() {
 	*x = DescribeReplicasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[38]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2823,7 +2942,7 @@ func (x *DescribeReplicasResponse) String() string {
 func (*DescribeReplicasResponse) ProtoMessage() {}
 
 func (x *DescribeReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[38]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2836,7 +2955,7 @@ func (x *DescribeReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{38}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DescribeReplicasResponse) GetResults() []*DescribeReplicasResult {
@@ -2880,7 +2999,7 @@ type DescribeReplicasResult struct {
 
 func (x *DescribeReplicasResult) Reset() {
 	*x = DescribeReplicasResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3011,7 @@ func (x *DescribeReplicasResult) String() string {
 func (*DescribeReplicasResult) ProtoMessage() {}
 
 func (x *DescribeReplicasResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3024,7 @@ func (x *DescribeReplicasResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicasResult.ProtoReflect.Descriptor instead.
 func (*DescribeReplicasResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{39}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DescribeReplicasResult) GetTopic() string {
@@ -3009,7 +3128,7 @@ type MirrorProgress struct {
 
 func (x *MirrorProgress) Reset() {
 	*x = MirrorProgress{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3140,7 @@ func (x *MirrorProgress) String() string {
 func (*MirrorProgress) ProtoMessage() {}
 
 func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3153,7 @@ func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorProgress.ProtoReflect.Descriptor instead.
 func (*MirrorProgress) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{40}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MirrorProgress) GetSourceEndOffset() int64 {
@@ -3084,7 +3203,7 @@ type ReplicaState struct {
 
 func (x *ReplicaState) Reset() {
 	*x = ReplicaState{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3215,7 @@ func (x *ReplicaState) String() string {
 func (*ReplicaState) ProtoMessage() {}
 
 func (x *ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +3228,7 @@ func (x *ReplicaState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaState.ProtoReflect.Descriptor instead.
 func (*ReplicaState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{41}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReplicaState) GetBrokerId() int32 {
@@ -3162,7 +3281,7 @@ type DecommissionBrokerRequest struct {
 
 func (x *DecommissionBrokerRequest) Reset() {
 	*x = DecommissionBrokerRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3174,7 +3293,7 @@ func (x *DecommissionBrokerRequest) String() string {
 func (*DecommissionBrokerRequest) ProtoMessage() {}
 
 func (x *DecommissionBrokerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3187,7 +3306,7 @@ func (x *DecommissionBrokerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionBrokerRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionBrokerRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{42}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DecommissionBrokerRequest) GetBrokerId() int32 {
@@ -3226,7 +3345,7 @@ type DecommissionBrokerResponse struct {
 
 func (x *DecommissionBrokerResponse) Reset() {
 	*x = DecommissionBrokerResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3238,7 +3357,7 @@ func (x *DecommissionBrokerResponse) String() string {
 func (*DecommissionBrokerResponse) ProtoMessage() {}
 
 func (x *DecommissionBrokerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3251,7 +3370,7 @@ func (x *DecommissionBrokerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionBrokerResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionBrokerResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{43}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DecommissionBrokerResponse) GetRemainingPartitions() int32 {
@@ -3288,7 +3407,7 @@ type UnregisterBrokerRequest struct {
 
 func (x *UnregisterBrokerRequest) Reset() {
 	*x = UnregisterBrokerRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3419,7 @@ func (x *UnregisterBrokerRequest) String() string {
 func (*UnregisterBrokerRequest) ProtoMessage() {}
 
 func (x *UnregisterBrokerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3432,7 @@ func (x *UnregisterBrokerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBrokerRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterBrokerRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{44}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UnregisterBrokerRequest) GetBrokerId() int32 {
@@ -3342,7 +3461,7 @@ type UnregisterBrokerResponse struct {
 
 func (x *UnregisterBrokerResponse) Reset() {
 	*x = UnregisterBrokerResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3473,7 @@ func (x *UnregisterBrokerResponse) String() string {
 func (*UnregisterBrokerResponse) ProtoMessage() {}
 
 func (x *UnregisterBrokerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3486,7 @@ func (x *UnregisterBrokerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBrokerResponse.ProtoReflect.Descriptor instead.
 func (*UnregisterBrokerResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{45}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UnregisterBrokerResponse) GetMetadataOffset() int64 {
@@ -3386,7 +3505,7 @@ type DescribeQuorumRequest struct {
 
 func (x *DescribeQuorumRequest) Reset() {
 	*x = DescribeQuorumRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3517,7 @@ func (x *DescribeQuorumRequest) String() string {
 func (*DescribeQuorumRequest) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3530,7 @@ func (x *DescribeQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{46}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{48}
 }
 
 // The quorum.
@@ -3437,7 +3556,7 @@ type DescribeQuorumResponse struct {
 
 func (x *DescribeQuorumResponse) Reset() {
 	*x = DescribeQuorumResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3449,7 +3568,7 @@ func (x *DescribeQuorumResponse) String() string {
 func (*DescribeQuorumResponse) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3462,7 +3581,7 @@ func (x *DescribeQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{47}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DescribeQuorumResponse) GetClusterId() string {
@@ -3537,7 +3656,7 @@ type QuorumReplica struct {
 
 func (x *QuorumReplica) Reset() {
 	*x = QuorumReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3668,7 @@ func (x *QuorumReplica) String() string {
 func (*QuorumReplica) ProtoMessage() {}
 
 func (x *QuorumReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3681,7 @@ func (x *QuorumReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumReplica.ProtoReflect.Descriptor instead.
 func (*QuorumReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{48}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *QuorumReplica) GetId() int32 {
@@ -3634,7 +3753,7 @@ type AddVoterRequest struct {
 
 func (x *AddVoterRequest) Reset() {
 	*x = AddVoterRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3765,7 @@ func (x *AddVoterRequest) String() string {
 func (*AddVoterRequest) ProtoMessage() {}
 
 func (x *AddVoterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3778,7 @@ func (x *AddVoterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddVoterRequest.ProtoReflect.Descriptor instead.
 func (*AddVoterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{49}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AddVoterRequest) GetId() int32 {
@@ -3706,7 +3825,7 @@ type AddVoterResponse struct {
 
 func (x *AddVoterResponse) Reset() {
 	*x = AddVoterResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3718,7 +3837,7 @@ func (x *AddVoterResponse) String() string {
 func (*AddVoterResponse) ProtoMessage() {}
 
 func (x *AddVoterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3731,7 +3850,7 @@ func (x *AddVoterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddVoterResponse.ProtoReflect.Descriptor instead.
 func (*AddVoterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{50}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{52}
 }
 
 // Asks for a voter less.
@@ -3749,7 +3868,7 @@ type RemoveVoterRequest struct {
 
 func (x *RemoveVoterRequest) Reset() {
 	*x = RemoveVoterRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3880,7 @@ func (x *RemoveVoterRequest) String() string {
 func (*RemoveVoterRequest) ProtoMessage() {}
 
 func (x *RemoveVoterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3893,7 @@ func (x *RemoveVoterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVoterRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVoterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{51}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RemoveVoterRequest) GetId() int32 {
@@ -3807,7 +3926,7 @@ type RemoveVoterResponse struct {
 
 func (x *RemoveVoterResponse) Reset() {
 	*x = RemoveVoterResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +3938,7 @@ func (x *RemoveVoterResponse) String() string {
 func (*RemoveVoterResponse) ProtoMessage() {}
 
 func (x *RemoveVoterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +3951,7 @@ func (x *RemoveVoterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVoterResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVoterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{52}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{54}
 }
 
 // Asks for another leader of the quorum.
@@ -3848,7 +3967,7 @@ type TransferQuorumLeadershipRequest struct {
 
 func (x *TransferQuorumLeadershipRequest) Reset() {
 	*x = TransferQuorumLeadershipRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3979,7 @@ func (x *TransferQuorumLeadershipRequest) String() string {
 func (*TransferQuorumLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferQuorumLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3992,7 @@ func (x *TransferQuorumLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferQuorumLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferQuorumLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{53}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TransferQuorumLeadershipRequest) GetTo() int32 {
@@ -3901,7 +4020,7 @@ type TransferQuorumLeadershipResponse struct {
 
 func (x *TransferQuorumLeadershipResponse) Reset() {
 	*x = TransferQuorumLeadershipResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3913,7 +4032,7 @@ func (x *TransferQuorumLeadershipResponse) String() string {
 func (*TransferQuorumLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferQuorumLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3926,7 +4045,7 @@ func (x *TransferQuorumLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferQuorumLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferQuorumLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{54}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TransferQuorumLeadershipResponse) GetLeaderId() int32 {
@@ -3945,7 +4064,7 @@ type DescribeFeaturesRequest struct {
 
 func (x *DescribeFeaturesRequest) Reset() {
 	*x = DescribeFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3957,7 +4076,7 @@ func (x *DescribeFeaturesRequest) String() string {
 func (*DescribeFeaturesRequest) ProtoMessage() {}
 
 func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3970,7 +4089,7 @@ func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{55}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
 }
 
 // Features.
@@ -3984,7 +4103,7 @@ type DescribeFeaturesResponse struct {
 
 func (x *DescribeFeaturesResponse) Reset() {
 	*x = DescribeFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3996,7 +4115,7 @@ func (x *DescribeFeaturesResponse) String() string {
 func (*DescribeFeaturesResponse) ProtoMessage() {}
 
 func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4009,7 +4128,7 @@ func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{56}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
@@ -4036,7 +4155,7 @@ type Feature struct {
 
 func (x *Feature) Reset() {
 	*x = Feature{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4048,7 +4167,7 @@ func (x *Feature) String() string {
 func (*Feature) ProtoMessage() {}
 
 func (x *Feature) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4061,7 +4180,7 @@ func (x *Feature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feature.ProtoReflect.Descriptor instead.
 func (*Feature) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Feature) GetName() string {
@@ -4107,7 +4226,7 @@ type UpdateFeaturesRequest struct {
 
 func (x *UpdateFeaturesRequest) Reset() {
 	*x = UpdateFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4238,7 @@ func (x *UpdateFeaturesRequest) String() string {
 func (*UpdateFeaturesRequest) ProtoMessage() {}
 
 func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4251,7 @@ func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{58}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UpdateFeaturesRequest) GetUpdates() []*FeatureUpdate {
@@ -4171,7 +4290,7 @@ type FeatureUpdate struct {
 
 func (x *FeatureUpdate) Reset() {
 	*x = FeatureUpdate{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4302,7 @@ func (x *FeatureUpdate) String() string {
 func (*FeatureUpdate) ProtoMessage() {}
 
 func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4315,7 @@ func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureUpdate.ProtoReflect.Descriptor instead.
 func (*FeatureUpdate) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{59}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FeatureUpdate) GetName() string {
@@ -4231,7 +4350,7 @@ type UpdateFeaturesResponse struct {
 
 func (x *UpdateFeaturesResponse) Reset() {
 	*x = UpdateFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4362,7 @@ func (x *UpdateFeaturesResponse) String() string {
 func (*UpdateFeaturesResponse) ProtoMessage() {}
 
 func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4375,7 @@ func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{60}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
@@ -4283,7 +4402,7 @@ type AlterMirrorsRequest struct {
 
 func (x *AlterMirrorsRequest) Reset() {
 	*x = AlterMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4295,7 +4414,7 @@ func (x *AlterMirrorsRequest) String() string {
 func (*AlterMirrorsRequest) ProtoMessage() {}
 
 func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4308,7 +4427,7 @@ func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{61}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AlterMirrorsRequest) GetLink() string {
@@ -4352,7 +4471,7 @@ type AlterMirrorsResponse struct {
 
 func (x *AlterMirrorsResponse) Reset() {
 	*x = AlterMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4364,7 +4483,7 @@ func (x *AlterMirrorsResponse) String() string {
 func (*AlterMirrorsResponse) ProtoMessage() {}
 
 func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4377,7 +4496,7 @@ func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AlterMirrorsResponse) GetResults() []*AlterMirrorsResult {
@@ -4407,7 +4526,7 @@ type AlterMirrorsResult struct {
 
 func (x *AlterMirrorsResult) Reset() {
 	*x = AlterMirrorsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4538,7 @@ func (x *AlterMirrorsResult) String() string {
 func (*AlterMirrorsResult) ProtoMessage() {}
 
 func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4551,7 @@ func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResult.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AlterMirrorsResult) GetTopic() string {
@@ -4460,7 +4579,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4472,7 +4591,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4485,7 +4604,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DescribeMirrorsRequest) GetLinks() []string {
@@ -4508,7 +4627,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4639,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4652,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DescribeMirrorsResponse) GetLinks() []*MirrorLink {
@@ -4572,7 +4691,7 @@ type MirrorLink struct {
 
 func (x *MirrorLink) Reset() {
 	*x = MirrorLink{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4584,7 +4703,7 @@ func (x *MirrorLink) String() string {
 func (*MirrorLink) ProtoMessage() {}
 
 func (x *MirrorLink) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4597,7 +4716,7 @@ func (x *MirrorLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorLink.ProtoReflect.Descriptor instead.
 func (*MirrorLink) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MirrorLink) GetName() string {
@@ -4661,7 +4780,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +4792,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +4805,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *MirrorTopic) GetTopic() string {
@@ -4743,7 +4862,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +4874,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +4887,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *MirrorPartition) GetSourceEpochs() []*SourceEpoch {
@@ -4819,7 +4938,7 @@ type SourceEpoch struct {
 
 func (x *SourceEpoch) Reset() {
 	*x = SourceEpoch{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4950,7 @@ func (x *SourceEpoch) String() string {
 func (*SourceEpoch) ProtoMessage() {}
 
 func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4963,7 @@ func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceEpoch.ProtoReflect.Descriptor instead.
 func (*SourceEpoch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SourceEpoch) GetLeaderEpoch() int32 {
@@ -4874,7 +4993,7 @@ type DescribeClientQuotasRequest struct {
 
 func (x *DescribeClientQuotasRequest) Reset() {
 	*x = DescribeClientQuotasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4886,7 +5005,7 @@ func (x *DescribeClientQuotasRequest) String() string {
 func (*DescribeClientQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4899,7 +5018,7 @@ func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DescribeClientQuotasRequest) GetFilters() []*ClientQuotaFilter {
@@ -4934,7 +5053,7 @@ type ClientQuotaFilter struct {
 
 func (x *ClientQuotaFilter) Reset() {
 	*x = ClientQuotaFilter{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +5065,7 @@ func (x *ClientQuotaFilter) String() string {
 func (*ClientQuotaFilter) ProtoMessage() {}
 
 func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +5078,7 @@ func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaFilter.ProtoReflect.Descriptor instead.
 func (*ClientQuotaFilter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ClientQuotaFilter) GetEntityType() string {
@@ -5023,7 +5142,7 @@ type DescribeClientQuotasResponse struct {
 
 func (x *DescribeClientQuotasResponse) Reset() {
 	*x = DescribeClientQuotasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5154,7 @@ func (x *DescribeClientQuotasResponse) String() string {
 func (*DescribeClientQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5167,7 @@ func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
@@ -5071,7 +5190,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5083,7 +5202,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5096,7 +5215,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ClientQuota) GetEntity() []*ClientQuotaEntityPart {
@@ -5126,7 +5245,7 @@ type ClientQuotaEntityPart struct {
 
 func (x *ClientQuotaEntityPart) Reset() {
 	*x = ClientQuotaEntityPart{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5138,7 +5257,7 @@ func (x *ClientQuotaEntityPart) String() string {
 func (*ClientQuotaEntityPart) ProtoMessage() {}
 
 func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5151,7 +5270,7 @@ func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaEntityPart.ProtoReflect.Descriptor instead.
 func (*ClientQuotaEntityPart) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ClientQuotaEntityPart) GetEntityType() string {
@@ -5181,7 +5300,7 @@ type DescribeLogDirsRequest struct {
 
 func (x *DescribeLogDirsRequest) Reset() {
 	*x = DescribeLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5312,7 @@ func (x *DescribeLogDirsRequest) String() string {
 func (*DescribeLogDirsRequest) ProtoMessage() {}
 
 func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5325,7 @@ func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DescribeLogDirsRequest) GetBrokerIds() []int32 {
@@ -5234,7 +5353,7 @@ type DescribeLogDirsResponse struct {
 
 func (x *DescribeLogDirsResponse) Reset() {
 	*x = DescribeLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5246,7 +5365,7 @@ func (x *DescribeLogDirsResponse) String() string {
 func (*DescribeLogDirsResponse) ProtoMessage() {}
 
 func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5259,7 +5378,7 @@ func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
@@ -5284,7 +5403,7 @@ type BrokerLogDirs struct {
 
 func (x *BrokerLogDirs) Reset() {
 	*x = BrokerLogDirs{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5296,7 +5415,7 @@ func (x *BrokerLogDirs) String() string {
 func (*BrokerLogDirs) ProtoMessage() {}
 
 func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5428,7 @@ func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLogDirs.ProtoReflect.Descriptor instead.
 func (*BrokerLogDirs) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *BrokerLogDirs) GetBrokerId() int32 {
@@ -5352,7 +5471,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5364,7 +5483,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5377,7 +5496,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *LogDir) GetPath() string {
@@ -5432,7 +5551,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5444,7 +5563,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5457,7 +5576,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -5499,7 +5618,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5511,7 +5630,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5524,7 +5643,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -5551,7 +5670,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5682,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5576,7 +5695,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -5618,7 +5737,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5630,7 +5749,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5643,7 +5762,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -5666,7 +5785,7 @@ type AlterReplicaLogDirsResult struct {
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5797,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5810,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -5815,7 +5934,7 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x15DescribeConfigsResult\x127\n" +
 	"\bresource\x18\x01 \x01(\v2\x1b.barnabas.v1.ConfigResourceR\bresource\x122\n" +
 	"\aentries\x18\x02 \x03(\v2\x18.barnabas.v1.ConfigEntryR\aentries\x12(\n" +
-	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xeb\x01\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xb6\x02\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x121\n" +
@@ -5823,8 +5942,16 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\tread_only\x18\x04 \x01(\bR\breadOnly\x12\x1c\n" +
 	"\tsensitive\x18\x05 \x01(\bR\tsensitive\x12$\n" +
 	"\rdocumentation\x18\x06 \x01(\tR\rdocumentation\x12\x17\n" +
-	"\x04type\x18\a \x01(\tH\x00R\x04type\x88\x01\x01B\a\n" +
-	"\x05_type\"\x86\x01\n" +
+	"\x04type\x18\a \x01(\tH\x00R\x04type\x88\x01\x01\x12<\n" +
+	"\bsynonyms\x18\b \x01(\v2\x1b.barnabas.v1.ConfigSynonymsH\x01R\bsynonyms\x88\x01\x01B\a\n" +
+	"\x05_typeB\v\n" +
+	"\t_synonyms\"D\n" +
+	"\x0eConfigSynonyms\x122\n" +
+	"\x06places\x18\x01 \x03(\v2\x1a.barnabas.v1.ConfigSynonymR\x06places\"j\n" +
+	"\rConfigSynonym\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x121\n" +
+	"\x06source\x18\x03 \x01(\x0e2\x19.barnabas.v1.ConfigSourceR\x06source\"\x86\x01\n" +
 	"\x1eIncrementalAlterConfigsRequest\x12?\n" +
 	"\tresources\x18\x01 \x03(\v2!.barnabas.v1.AlterConfigsResourceR\tresources\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"}\n" +
@@ -6182,7 +6309,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -6211,198 +6338,203 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*DescribeConfigsResponse)(nil),             // 24: barnabas.v1.DescribeConfigsResponse
 	(*DescribeConfigsResult)(nil),               // 25: barnabas.v1.DescribeConfigsResult
 	(*ConfigEntry)(nil),                         // 26: barnabas.v1.ConfigEntry
-	(*IncrementalAlterConfigsRequest)(nil),      // 27: barnabas.v1.IncrementalAlterConfigsRequest
-	(*AlterConfigsResource)(nil),                // 28: barnabas.v1.AlterConfigsResource
-	(*AlterConfigOp)(nil),                       // 29: barnabas.v1.AlterConfigOp
-	(*IncrementalAlterConfigsResponse)(nil),     // 30: barnabas.v1.IncrementalAlterConfigsResponse
-	(*IncrementalAlterConfigsResult)(nil),       // 31: barnabas.v1.IncrementalAlterConfigsResult
-	(*AlterPartitionReassignmentsRequest)(nil),  // 32: barnabas.v1.AlterPartitionReassignmentsRequest
-	(*PartitionReassignment)(nil),               // 33: barnabas.v1.PartitionReassignment
-	(*AlterPartitionReassignmentsResponse)(nil), // 34: barnabas.v1.AlterPartitionReassignmentsResponse
-	(*PartitionReassignmentResult)(nil),         // 35: barnabas.v1.PartitionReassignmentResult
-	(*TopicPartitions)(nil),                     // 36: barnabas.v1.TopicPartitions
-	(*ListPartitionReassignmentsRequest)(nil),   // 37: barnabas.v1.ListPartitionReassignmentsRequest
-	(*ListPartitionReassignmentsResponse)(nil),  // 38: barnabas.v1.ListPartitionReassignmentsResponse
-	(*OngoingReassignment)(nil),                 // 39: barnabas.v1.OngoingReassignment
-	(*ElectLeadersRequest)(nil),                 // 40: barnabas.v1.ElectLeadersRequest
-	(*ElectLeadersResponse)(nil),                // 41: barnabas.v1.ElectLeadersResponse
-	(*ElectLeadersResult)(nil),                  // 42: barnabas.v1.ElectLeadersResult
-	(*DescribeReplicasRequest)(nil),             // 43: barnabas.v1.DescribeReplicasRequest
-	(*DescribeReplicasResponse)(nil),            // 44: barnabas.v1.DescribeReplicasResponse
-	(*DescribeReplicasResult)(nil),              // 45: barnabas.v1.DescribeReplicasResult
-	(*MirrorProgress)(nil),                      // 46: barnabas.v1.MirrorProgress
-	(*ReplicaState)(nil),                        // 47: barnabas.v1.ReplicaState
-	(*DecommissionBrokerRequest)(nil),           // 48: barnabas.v1.DecommissionBrokerRequest
-	(*DecommissionBrokerResponse)(nil),          // 49: barnabas.v1.DecommissionBrokerResponse
-	(*UnregisterBrokerRequest)(nil),             // 50: barnabas.v1.UnregisterBrokerRequest
-	(*UnregisterBrokerResponse)(nil),            // 51: barnabas.v1.UnregisterBrokerResponse
-	(*DescribeQuorumRequest)(nil),               // 52: barnabas.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),              // 53: barnabas.v1.DescribeQuorumResponse
-	(*QuorumReplica)(nil),                       // 54: barnabas.v1.QuorumReplica
-	(*AddVoterRequest)(nil),                     // 55: barnabas.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                    // 56: barnabas.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                  // 57: barnabas.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                 // 58: barnabas.v1.RemoveVoterResponse
-	(*TransferQuorumLeadershipRequest)(nil),     // 59: barnabas.v1.TransferQuorumLeadershipRequest
-	(*TransferQuorumLeadershipResponse)(nil),    // 60: barnabas.v1.TransferQuorumLeadershipResponse
-	(*DescribeFeaturesRequest)(nil),             // 61: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 62: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 63: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 64: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 65: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 66: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 67: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 68: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 69: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 70: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 71: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 72: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 73: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 74: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 75: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 76: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 77: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 78: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 79: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 80: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 81: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 82: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 83: barnabas.v1.BrokerLogDirs
-	(*LogDir)(nil),                              // 84: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 85: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 86: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 87: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 88: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 89: barnabas.v1.AlterReplicaLogDirsResult
-	nil,                                         // 90: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 91: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 92: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 93: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 94: barnabas.v1.Error
+	(*ConfigSynonyms)(nil),                      // 27: barnabas.v1.ConfigSynonyms
+	(*ConfigSynonym)(nil),                       // 28: barnabas.v1.ConfigSynonym
+	(*IncrementalAlterConfigsRequest)(nil),      // 29: barnabas.v1.IncrementalAlterConfigsRequest
+	(*AlterConfigsResource)(nil),                // 30: barnabas.v1.AlterConfigsResource
+	(*AlterConfigOp)(nil),                       // 31: barnabas.v1.AlterConfigOp
+	(*IncrementalAlterConfigsResponse)(nil),     // 32: barnabas.v1.IncrementalAlterConfigsResponse
+	(*IncrementalAlterConfigsResult)(nil),       // 33: barnabas.v1.IncrementalAlterConfigsResult
+	(*AlterPartitionReassignmentsRequest)(nil),  // 34: barnabas.v1.AlterPartitionReassignmentsRequest
+	(*PartitionReassignment)(nil),               // 35: barnabas.v1.PartitionReassignment
+	(*AlterPartitionReassignmentsResponse)(nil), // 36: barnabas.v1.AlterPartitionReassignmentsResponse
+	(*PartitionReassignmentResult)(nil),         // 37: barnabas.v1.PartitionReassignmentResult
+	(*TopicPartitions)(nil),                     // 38: barnabas.v1.TopicPartitions
+	(*ListPartitionReassignmentsRequest)(nil),   // 39: barnabas.v1.ListPartitionReassignmentsRequest
+	(*ListPartitionReassignmentsResponse)(nil),  // 40: barnabas.v1.ListPartitionReassignmentsResponse
+	(*OngoingReassignment)(nil),                 // 41: barnabas.v1.OngoingReassignment
+	(*ElectLeadersRequest)(nil),                 // 42: barnabas.v1.ElectLeadersRequest
+	(*ElectLeadersResponse)(nil),                // 43: barnabas.v1.ElectLeadersResponse
+	(*ElectLeadersResult)(nil),                  // 44: barnabas.v1.ElectLeadersResult
+	(*DescribeReplicasRequest)(nil),             // 45: barnabas.v1.DescribeReplicasRequest
+	(*DescribeReplicasResponse)(nil),            // 46: barnabas.v1.DescribeReplicasResponse
+	(*DescribeReplicasResult)(nil),              // 47: barnabas.v1.DescribeReplicasResult
+	(*MirrorProgress)(nil),                      // 48: barnabas.v1.MirrorProgress
+	(*ReplicaState)(nil),                        // 49: barnabas.v1.ReplicaState
+	(*DecommissionBrokerRequest)(nil),           // 50: barnabas.v1.DecommissionBrokerRequest
+	(*DecommissionBrokerResponse)(nil),          // 51: barnabas.v1.DecommissionBrokerResponse
+	(*UnregisterBrokerRequest)(nil),             // 52: barnabas.v1.UnregisterBrokerRequest
+	(*UnregisterBrokerResponse)(nil),            // 53: barnabas.v1.UnregisterBrokerResponse
+	(*DescribeQuorumRequest)(nil),               // 54: barnabas.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),              // 55: barnabas.v1.DescribeQuorumResponse
+	(*QuorumReplica)(nil),                       // 56: barnabas.v1.QuorumReplica
+	(*AddVoterRequest)(nil),                     // 57: barnabas.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                    // 58: barnabas.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                  // 59: barnabas.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                 // 60: barnabas.v1.RemoveVoterResponse
+	(*TransferQuorumLeadershipRequest)(nil),     // 61: barnabas.v1.TransferQuorumLeadershipRequest
+	(*TransferQuorumLeadershipResponse)(nil),    // 62: barnabas.v1.TransferQuorumLeadershipResponse
+	(*DescribeFeaturesRequest)(nil),             // 63: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 64: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 65: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 66: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 67: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 68: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 69: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 70: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 71: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 72: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 73: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 74: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 75: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 76: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 77: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 78: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 79: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 80: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 81: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 82: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 83: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 84: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 85: barnabas.v1.BrokerLogDirs
+	(*LogDir)(nil),                              // 86: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 87: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 88: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 89: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 90: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 91: barnabas.v1.AlterReplicaLogDirsResult
+	nil,                                         // 92: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 93: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 94: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 95: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 96: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	7,  // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	9,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	90, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	92, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	8,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	11, // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	94, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	96, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	14, // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	91, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	93, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	17, // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	94, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	96, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	19, // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	9,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	21, // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	94, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	96, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,  // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	22, // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	25, // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	22, // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	26, // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	94, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	96, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,  // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
-	28, // 21: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
-	22, // 22: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
-	29, // 23: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
-	2,  // 24: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
-	31, // 25: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
-	22, // 26: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	94, // 27: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
-	33, // 28: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
-	35, // 29: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	94, // 30: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
-	36, // 31: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	39, // 32: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
-	3,  // 33: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
-	36, // 34: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	42, // 35: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	94, // 36: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
-	36, // 37: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	45, // 38: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
-	47, // 39: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	94, // 40: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
-	46, // 41: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	94, // 42: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	94, // 43: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
-	35, // 44: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
-	54, // 45: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
-	54, // 46: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
-	63, // 47: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	65, // 48: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	4,  // 49: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	69, // 50: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	94, // 51: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	72, // 52: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	73, // 53: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	92, // 54: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	8,  // 55: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	5,  // 56: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	74, // 57: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	75, // 58: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	77, // 59: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	79, // 60: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	80, // 61: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	93, // 62: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	83, // 63: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	84, // 64: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	94, // 65: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	85, // 66: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	87, // 67: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	89, // 68: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	87, // 69: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	94, // 70: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	6,  // 71: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	15, // 72: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	18, // 73: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	23, // 74: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	27, // 75: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	76, // 76: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	12, // 77: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	32, // 78: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	37, // 79: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	40, // 80: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	43, // 81: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	48, // 82: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	50, // 83: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	52, // 84: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	55, // 85: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	57, // 86: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	59, // 87: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	61, // 88: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	64, // 89: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	67, // 90: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	70, // 91: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	81, // 92: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	86, // 93: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	10, // 94: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	16, // 95: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	20, // 96: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	24, // 97: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	30, // 98: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	78, // 99: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	13, // 100: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	34, // 101: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	38, // 102: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	41, // 103: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	44, // 104: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	49, // 105: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	51, // 106: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	53, // 107: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	56, // 108: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	58, // 109: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	60, // 110: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	62, // 111: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	66, // 112: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	68, // 113: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	71, // 114: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	82, // 115: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	88, // 116: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	94, // [94:117] is the sub-list for method output_type
-	71, // [71:94] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	27, // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
+	28, // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
+	1,  // 23: barnabas.v1.ConfigSynonym.source:type_name -> barnabas.v1.ConfigSource
+	30, // 24: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
+	22, // 25: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
+	31, // 26: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
+	2,  // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
+	33, // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
+	22, // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	96, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	35, // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
+	37, // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
+	96, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	38, // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	41, // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
+	3,  // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
+	38, // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	44, // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
+	96, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	38, // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	47, // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
+	49, // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
+	96, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	48, // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
+	96, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	96, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	37, // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
+	56, // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
+	56, // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
+	65, // 50: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	67, // 51: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	4,  // 52: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	71, // 53: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	96, // 54: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	74, // 55: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	75, // 56: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	94, // 57: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	8,  // 58: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	5,  // 59: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	76, // 60: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	77, // 61: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	79, // 62: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	81, // 63: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	82, // 64: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	95, // 65: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	85, // 66: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	86, // 67: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	96, // 68: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	87, // 69: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	89, // 70: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	91, // 71: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	89, // 72: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	96, // 73: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	6,  // 74: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	15, // 75: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	18, // 76: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	23, // 77: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	29, // 78: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	78, // 79: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	12, // 80: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	34, // 81: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	39, // 82: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	42, // 83: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	45, // 84: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	50, // 85: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	52, // 86: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	54, // 87: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	57, // 88: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	59, // 89: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	61, // 90: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	63, // 91: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	66, // 92: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	69, // 93: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	72, // 94: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	83, // 95: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	88, // 96: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	10, // 97: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	16, // 98: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	20, // 99: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	24, // 100: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	32, // 101: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	80, // 102: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	13, // 103: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	36, // 104: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	40, // 105: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	43, // 106: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	46, // 107: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	51, // 108: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	53, // 109: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	55, // 110: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	58, // 111: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	60, // 112: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	62, // 113: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	64, // 114: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	68, // 115: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	70, // 116: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	73, // 117: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	84, // 118: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	90, // 119: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	97, // [97:120] is the sub-list for method output_type
+	74, // [74:97] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -6416,22 +6548,22 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[39].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[66].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[41].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[68].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{
+	file_barnabas_v1_admin_service_proto_msgTypes[70].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{
 		(*ClientQuotaFilter_Name)(nil),
 		(*ClientQuotaFilter_Default)(nil),
 	}
-	file_barnabas_v1_admin_service_proto_msgTypes[74].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[78].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[76].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   88,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2017,7 +2017,7 @@ type ListOffsetsEntry_EarliestPendingUpload struct {
 
 type ListOffsetsEntry_EndOfEpoch struct {
 	// Where a leader epoch ends: the answer has the largest epoch of the log that is not above this one, and the offset
-	// behind its last record (KIP-320). Both are -1 if there is none. Committed or not.
+	// behind its last record (KIP-320). If there is none, it has this epoch and the log's start. Committed or not.
 	EndOfEpoch int32 `protobuf:"varint,13,opt,name=end_of_epoch,json=endOfEpoch,proto3,oneof"`
 }
 

@@ -1,0 +1,89 @@
+/** One connection over which single requests are sent, and the answers that are kept for comparison. */
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import type { Socket } from 'node:net';
+import { factsOf, isFlexible, KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
+import type { Given, Requests, Responses } from '@barnabas/kafka/messages';
+import { BatchBuilder, KafkaReader, KafkaWriter, NO_PRODUCER } from '@barnabas/protocol';
+import { waitFor } from '../waiting.js';
+
+type Name = keyof typeof KEYS;
+export type Request<N extends Name> = Given<Requests[(typeof KEYS)[N]]>;
+type Response<N extends Name> = Responses[(typeof KEYS)[N]];
+
+export const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAABw';
+/** Of records: both clusters get the same, and keep them. */
+export const NOW = Date.now();
+const SILENT_MS = 20_000;
+
+export class Asker {
+  readonly kept = new Map<string, unknown>();
+  readonly #socket: Socket;
+  #received = Buffer.alloc(0);
+
+  constructor(address: string) {
+    const [host = '', port] = address.split(':');
+    this.#socket = connect({ host, port: Number(port) });
+    this.#socket.on('data', (piece: Buffer) => (this.#received = Buffer.concat([this.#received, piece])));
+  }
+
+  /** In the newest version unless one is given. */
+  async ask<N extends Name>(name: N, request: Request<N>, given?: number): Promise<Response<N>> {
+    const key = KEYS[name];
+    const version = given ?? factsOf(key)?.versions[1] ?? 0;
+    const tags = Buffer.alloc(isFlexible(key, version) ? 1 : 0);
+    const header = new KafkaWriter().int16(key).int16(version).int32(0).string('asker').raw(tags).build();
+    const body = writeRequest(key, version, new KafkaWriter(), request).build();
+    this.#socket.write(new KafkaWriter().bytes(Buffer.concat([header, body])).build());
+    while (this.#received.length < 4 || this.#received.length < 4 + this.#received.readInt32BE(0)) {
+      await once(this.#socket, 'data', { signal: AbortSignal.timeout(SILENT_MS) }).catch((cause: unknown) => {
+        throw new Error(`${name} in version ${version} gets no answer`, { cause });
+      });
+    }
+    const answer = this.#received.subarray(8 + tags.length);
+    this.#received = Buffer.alloc(0);
+    return readResponse(key, version, new KafkaReader(answer));
+  }
+
+  /** Asks, and keeps the answer under the title. */
+  async keep<N extends Name>(title: string, name: N, request: Request<N>, version?: number): Promise<Response<N>> {
+    const answer = await this.ask(name, request, version);
+    this.kept.set(`${name} ${title}`, answer);
+    return answer;
+  }
+
+  /** Returns its id, once its partitions have leaders. */
+  async topic(name: string, numPartitions: number, settings: Readonly<Record<string, string>> = {}): Promise<string> {
+    const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }));
+    const topics = [{ name, numPartitions, replicationFactor: 1, configs }];
+    const made = await this.ask('createTopics', { topics, timeoutMs: SILENT_MS });
+    const partitions = Array.from({ length: numPartitions }, (_, partitionIndex) => ({
+      partitionIndex,
+      timestamp: -1,
+    }));
+    await waitFor(`leaders of ${name}`, async () => {
+      const found = await this.ask('listOffsets', { replicaId: -1, topics: [{ name, partitions }] });
+      return found.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0) === true;
+    });
+    return made.topics[0]?.topicId ?? '';
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+}
+
+type BatchFields = NonNullable<Parameters<BatchBuilder['build']>[0]>;
+
+/** A record of each of these sizes. */
+export function batchOf(sizes: readonly number[], fields: Partial<BatchFields> = {}, timestamp = NOW): Buffer {
+  const builder = new BatchBuilder({ maxBytes: Infinity, maxBatchBytes: Infinity });
+  for (const size of sizes) builder.tryAppend({ key: null, value: Buffer.alloc(size), headers: [], timestamp });
+  return builder.build({ ...NO_PRODUCER, ...fields });
+}
+
+export const toWrite = (name: string, index: number, records: Buffer): Request<'produce'> => ({
+  acks: -1,
+  timeoutMs: SILENT_MS,
+  topicData: [{ name, partitionData: [{ index, records }] }],
+});
