@@ -8,7 +8,7 @@
  * before the nonce is authenticated with the key.
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
-import { parseProperties } from '@barnabas/common/config';
+import { parseProperties } from '@barnabas/common/properties';
 import { crc32c } from '@barnabas/protocol';
 import { StoreError } from '../errors.js';
 
