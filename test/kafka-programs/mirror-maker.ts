@@ -76,6 +76,8 @@ function propertiesOf(here: string, there: string, port: number): string {
     ...['there.exactly.once.source.support = enabled', 'here.consumer.isolation.level = read_committed'],
     ...['offset.storage.partitions = 3', 'status.storage.partitions = 3'],
     ...['dedicated.mode.enable.internal.rest = true', `listeners = http://127.0.0.1:${port}`, 'tasks.max = 2'],
+    // By default the tasks of a lost node wait five minutes for it.
+    'scheduled.rebalance.max.delay.ms = 5000',
     // Once a minute and once in ten by default.
     ...['sync.group.offsets.enabled', 'sync.topic.configs.enabled'].map((name) => `${name} = true`),
     ...['sync.group.offsets', 'emit.checkpoints', 'refresh.groups', 'refresh.topics', 'sync.topic.configs'].map(
