@@ -121,6 +121,11 @@ export const kafkajs: Suite = {
       reason: 'brokers leave out aborted records themselves, where those of Kafka list them for the client to do it',
     },
     {
+      tests: [`${EVENTS} emits request timeout events`],
+      reason: 'needs a broker that takes more than a millisecond for an answer',
+      isRare: true,
+    },
+    {
       tests: [`${EVENTS} emits group join`],
       reason: 'the coordinator assigns, so that no member is the leader that would do it',
     },

@@ -22,6 +22,8 @@ public class Rewinds {
     try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
       consumer.subscribe(List.of(args[1]));
       while (consumer.assignment().isEmpty()) consumer.poll(Duration.ofMillis(100));
+      // A request for offsets that poll has left open would answer the first call of committed, with what was there before.
+      consumer.position(place);
       for (long[] offsets : new long[][] {{50, 10}, {20, 30}, {5, 6}}) {
         Map<String, Object> own = Map.of("bootstrap.servers", args[0], "transactional.id", group);
         try (var producer = new KafkaProducer<>(own, new StringSerializer(), new StringSerializer())) {
