@@ -183,6 +183,11 @@ export interface ValueFile {
   truncate(size: number): Promise<void>;
   /** Fewer bytes where the file has no more. */
   read(position: number, length: number): Promise<Buffer>;
+  /**
+   * These parts, which ascend, one behind the other in one buffer; fewer bytes where the file has no more. Absent: the file
+   * could not leave out what lies between them without a copy.
+   */
+  readParts?(parts: readonly { readonly position: number; readonly length: number }[]): Promise<Buffer>;
   /** Once the calls on their way are done. */
   close(): Promise<void>;
 }

@@ -8,6 +8,7 @@ import { codeOf, toStoreError } from '../level-errors.js';
 import type { ValueFile, ValueFiles } from '../types.js';
 import { syncFile } from '../write-ahead-files.js';
 import { isValueFile } from './names.js';
+import type { Pointer } from './pointers.js';
 
 /** Linux writes and syncs in one call. */
 const SYNCS_ITSELF = process.platform === 'linux';
@@ -121,6 +122,23 @@ class DiskValueFile implements ValueFile {
     return bytes.subarray(0, done);
   }
 
+  async readParts(parts: readonly Part[]): Promise<Buffer> {
+    const runs = runsOf(parts);
+    const bytes = Buffer.allocUnsafeSlow(runs.reduce((sum, { length }) => sum + length, 0));
+    const start = runs[0]?.position ?? 0;
+    const targets: Buffer[] = [];
+    let [filled, end] = [0, start];
+    for (const { position, length } of runs) {
+      if (position > end) targets.push(Buffer.allocUnsafe(position - end));
+      targets.push(bytes.subarray(filled, filled + length));
+      filled += length;
+      end = position + length;
+    }
+    if ((await this.file.readv(targets, start)).bytesRead === end - start) return bytes;
+    // The file is too short, or the system takes fewer buffers in one call.
+    return Buffer.concat(await Promise.all(runs.map(({ position, length }) => this.read(position, length))));
+  }
+
   async close(): Promise<void> {
     await this.#plain?.close();
     await this.file.close();
@@ -131,6 +149,19 @@ class DiskValueFile implements ValueFile {
     this.#plain ??= await open(this.path, PLAIN);
     return this.#plain;
   }
+}
+
+type Part = Pick<Pointer, 'position' | 'length'>;
+
+/** Parts that touch each other, as one. */
+function runsOf(parts: readonly Part[]): readonly Part[] {
+  const runs: { position: number; length: number }[] = [];
+  for (const { position, length } of parts) {
+    const last = runs.at(-1);
+    if (last !== undefined && last.position + last.length === position) last.length += length;
+    else runs.push({ position, length });
+  }
+  return runs;
 }
 
 function writeAll(fd: number, bytes: readonly Uint8Array[], position: number): Promise<void> {

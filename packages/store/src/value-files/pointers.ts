@@ -11,7 +11,7 @@ export interface Pointer {
 }
 
 const MARKER = Buffer.from('f3a1c97b5e0d42', 'hex');
-const MARKER_START = MARKER.readUInt32BE();
+const [MARKER_START, MARKER_END] = [MARKER.readUInt32BE(), MARKER.readUInt32BE(3)];
 const [LITERAL, POINTER] = [0, 1];
 const HEAD_BYTES = 8;
 const POINTER_BYTES = 24;
@@ -43,5 +43,5 @@ export function literalOf(stored: Buffer): Buffer {
 }
 
 function isMarked(bytes: Buffer): boolean {
-  return bytes.length >= HEAD_BYTES && bytes.readUInt32BE() === MARKER_START && MARKER.compare(bytes, 0, 7) === 0;
+  return bytes.length >= HEAD_BYTES && bytes.readUInt32BE() === MARKER_START && bytes.readUInt32BE(3) === MARKER_END;
 }

@@ -7,6 +7,7 @@ import { SeededRandom } from '@barnabas/common';
 import * as fc from 'fast-check';
 import { levelStoreFactory, MemoryStoreFactory, StoreError, ValueFileStores } from '../index.js';
 import type { DiskSpace, KeyValueStore, StoreFactory, StoreOperation } from '../index.js';
+import { DiskValueFiles } from './disk-value-files.js';
 import { encodeEnd, encodeWrite, findWrites, frameAt } from './frames.js';
 
 const keyOf = (key: number): Buffer => Buffer.from(String(key).padStart(6, '0'));
@@ -339,4 +340,20 @@ describe('on disk', () => {
     await store.write([{ type: 'put', key: keyOf(1), value: pointer }], { sync: true });
     expect(await store.get(keyOf(1))).toEqual(pointer);
   });
+});
+
+test('parts of a file on disk come in one buffer, however many they are and wherever the file ends', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'barnabas-parts-'));
+  const file = await new DiskValueFiles(folder).create('file');
+  try {
+    await file.write([Buffer.from('abcd'.repeat(2_000))], 0, { sync: false });
+    const read = async (...parts: (readonly [number, number])[]) =>
+      String(await file.readParts?.(parts.map(([position, length]) => ({ position, length }))));
+    expect(await read([1, 1], [2, 1], [4, 2], [11, 1])).toBe('bcabd');
+    expect(await read(...Array.from({ length: 2_000 }, (_, at) => [4 * at, 1] as const))).toBe('a'.repeat(2_000));
+    expect(await read([0, 2], [7_998, 9], [9_000, 1])).toBe('abcd');
+  } finally {
+    await file.close();
+    await rm(folder, { recursive: true });
+  }
 });

@@ -27,6 +27,8 @@ interface Span {
   readonly file: number;
   from: number;
   to: number;
+  /** Each lies behind the one before. */
+  ascends: boolean;
   readonly values: { readonly index: number; readonly pointer: Pointer }[];
 }
 
@@ -100,18 +102,20 @@ export class ValueReader {
     return this.#whole(this.files.readSync(name, pointer.position, pointer.length), pointer);
   }
 
-  /** The entries with their values, given them as they are in the database. */
+  /** The entries with their values, given them as they are in the database. Values in a row are so in memory too, if possible. */
   async load(entries: readonly Entry[]): Promise<Entry[]> {
     const loaded = entries.map(({ key, value }): Loaded => ({ key, value: literalOf(value) }));
     await Promise.all(
-      spansOf(entries).map(({ file, from, to, values }) =>
+      spansOf(entries).map(({ file, from, to, ascends, values }) =>
         this.#use(file, async (open) => {
-          const bytes = await open.read(from, to - from);
+          const packed = ascends ? await open.readParts?.(values.map(({ pointer }) => pointer)) : undefined;
+          const bytes = packed ?? (await open.read(from, to - from));
+          let next = 0;
           for (const { index, pointer } of values) {
-            const at = pointer.position - from;
-            const value = this.#whole(bytes.subarray(at, at + pointer.length), pointer);
+            const at = packed === undefined ? pointer.position - from : next;
+            next = at + pointer.length;
             const entry = loaded[index];
-            if (entry !== undefined) entry.value = value;
+            if (entry !== undefined) entry.value = this.#whole(bytes.subarray(at, next), pointer);
           }
         }),
       ),
@@ -223,9 +227,10 @@ function spansOf(entries: readonly Entry[]): Span[] {
     // Forwards or backwards.
     const gap = Math.max(position - (span?.to ?? 0), (span?.from ?? 0) - (position + length));
     if (span === undefined || span.file !== file || gap > MAX_GAP_BYTES || to - from > MAX_SPAN_BYTES) {
-      span = { file, from: position, to: position + length, values: [] };
+      span = { file, from: position, to: position + length, ascends: true, values: [] };
       spans.push(span);
     } else {
+      span.ascends &&= position >= span.to;
       span.from = from;
       span.to = to;
     }

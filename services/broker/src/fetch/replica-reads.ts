@@ -359,7 +359,15 @@ function* parcelsOf({ batches, nextOffset }: ReadResult): Generator<Parcel> {
   yield { batches: small, bytes, nextOffset, isLast: true };
 }
 
+/** Without a copy where they lie one behind the other, as those that one read of a file has brought. */
 function joined(batches: readonly Buffer[]): Buffer {
-  const [only] = batches;
-  return batches.length === 1 && only !== undefined ? only : Buffer.concat(batches);
+  const [first] = batches;
+  if (first === undefined) return NO_BATCHES;
+  const { buffer, byteOffset } = first;
+  let end = byteOffset;
+  for (const batch of batches) {
+    if (batch.byteOffset !== end || batch.buffer !== buffer) return Buffer.concat(batches);
+    end += batch.length;
+  }
+  return Buffer.from(buffer, byteOffset, end - byteOffset);
 }
