@@ -106,6 +106,10 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return this.#inFlight.length === 0 && this.#resend.length === 0 && this.#feed.peek() === undefined;
   }
 
+  get batchesInFlight(): number {
+    return this.#inFlight.length;
+  }
+
   /** Nothing new is sent before the oldest batch that is open has come back (PL3). */
   get isFull(): boolean {
     return this.#window.length >= this.#maxBatches;
