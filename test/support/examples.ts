@@ -79,7 +79,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
       await run(bin('proto-loader-gen-types'), [...options, `--includeDirs=${proto}`, '--outDir=gen', file], {
         cwd: folder,
       });
-      await run(bin('tsc'), ['-p', '.'], { cwd: folder });
+      await run(path.join(repository, 'node_modules/typescript/bin/tsc'), ['-p', '.'], { cwd: folder });
     },
     program: (folder, name) => ({
       command: process.execPath,
