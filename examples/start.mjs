@@ -62,7 +62,7 @@ function pythonCommand() {
   return python;
 }
 
-const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc');
+const tsc = path.join(root, 'node_modules', '@typescript', 'native', 'bin', 'tsc');
 const compiled = spawnSync(process.execPath, [tsc, '-p', folder], { stdio: 'inherit' });
 let code = compiled.status ?? 1;
 if (code === 0) {

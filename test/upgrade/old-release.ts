@@ -25,7 +25,8 @@ export function oldRelease(folder = path.join(repository, '.cache', 'upgrade', C
     run('git', ['worktree', 'prune'], repository);
     run('git', ['worktree', 'add', '--detach', folder, COMMIT], repository);
     run('npm', ['ci', '--no-audit', '--no-fund'], folder);
-    run(process.execPath, ['node_modules/typescript/bin/tsc', '-b', '--noCheck', 'packages/cli'], folder);
+    const compiler = path.join(repository, 'node_modules/@typescript/native/bin/tsc');
+    run(process.execPath, [compiler, '-b', '--noCheck', 'packages/cli'], folder);
   }
 
   const { BarnabasClient } = createRequire(program)('@barnabas/client') as typeof Client;
