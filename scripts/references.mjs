@@ -58,8 +58,6 @@ for (const paragraph of read(NOTES).split('\n\n')) {
   }
 }
 
-/** Where two parts have the same labels still: they are cited with their files. Nothing else may have one of theirs. */
-const KEEPS_LABELS = /^(docs|services\/broker|packages\/(kafka|log|log-service|store))\//;
 /** ` *   P1  the high watermark never falls` in the header of a file, `- **R1** …` on a page. */
 const INVARIANT = /^\s*(?:\*|\/\/) +([A-Z]{1,3}[1-9]\d?) {2,}\S|^- \*\*([A-Z]{1,3}[1-9]\d?)\*\*/gm;
 const labelled = new Map();
@@ -68,7 +66,7 @@ for (const file of tracked.filter((one) => /\.(ts|md)$/.test(one) && !one.includ
     const label = inSource ?? onPage;
     const other = labelled.get(label);
     labelled.set(label, other ?? file);
-    if (other === undefined || (KEEPS_LABELS.test(file) && KEEPS_LABELS.test(other))) continue;
+    if (other === undefined) continue;
     problems.push(`${file} has an invariant ${label}, and so has ${other}: give it another label`);
   }
 }

@@ -50,7 +50,9 @@ export function dialog({ title, text, fields = [], action, isDangerous = false, 
 /** For what cannot be undone: the name has to be typed. */
 export function confirmByName({ title, text, name, action, send }) {
   return dialog({
-    ...{ title, text, action },
+    title,
+    text,
+    action,
     isDangerous: true,
     fields: [field(`Type ${name} to confirm`, 'typed', { required: true, autocomplete: 'off', spellcheck: 'false' })],
     send: ({ typed }) => {

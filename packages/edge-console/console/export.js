@@ -39,7 +39,10 @@ const named = (name, cell) =>
 
 function jsonLine(topic, { partition, offset, timestamp, key, value, headers }) {
   return JSON.stringify({
-    ...{ topic, partition, offset, timestamp },
+    topic,
+    partition,
+    offset,
+    timestamp,
     ...named('key', key),
     ...named('value', value),
     headers: headers.map(([name, cell]) => ({ key: name, ...named('value', cell) })),

@@ -4,7 +4,7 @@
  * Owns: options, chunked iteration, and what "on disk" means. Compression is off: producers have already compressed
  * the batches. Errors leave as StoreErrors.
  *
- * Invariant: #unsynced is true whenever a write may not be on disk (S4 of types.ts rests on it).
+ * Invariant: #unsynced is true whenever a write may not be on disk (KV4 of types.ts rests on it).
  */
 import type { BatchOperation, Iterator } from 'classic-level';
 import { StoreError } from './errors.js';

@@ -4,13 +4,13 @@
  * Owns: what a store promises about order, atomicity and durability. Does not know what keys mean.
  *
  * Promises, the same for every implementation (conformance.test.ts runs against each):
- *   S1  keys are ordered by their bytes, unsigned;
- *   S2  a write is atomic: after a crash all of it is there or nothing;
- *   S3  writes reach the disk in order: what a crash leaves is a prefix of what was written, except
- *       that unsynced writes may also be lost from the middle when the machine (not the process) dies;
- *   S4  when write(…, {sync: true}) returns, that write is on disk; when sync() returns, so is
- *       everything written before it was called;
- *   S5  after close(), every call is refused with a StoreError of kind 'closed'.
+ *   KV1  keys are ordered by their bytes, unsigned;
+ *   KV2  a write is atomic: after a crash all of it is there or nothing;
+ *   KV3  writes reach the disk in order: what a crash leaves is a prefix of what was written, except
+ *        that unsynced writes may also be lost from the middle when the machine (not the process) dies;
+ *   KV4  when write(…, {sync: true}) returns, that write is on disk; when sync() returns, so is
+ *        everything written before it was called;
+ *   KV5  after close(), every call is refused with a StoreError of kind 'closed'.
  */
 
 export type StoreOperation =

@@ -48,8 +48,7 @@ const OF_SOME_RECORDS: ReadonlySet<ErrorName> = new Set([...OF_SIZE, 'INVALID_RE
 const APPENDED_SOMEWHERE: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
 
 export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements BatchFeed<B> {
-  /** Its sender. Programs know it by this name. */
-  readonly lane: PartitionSender<B>;
+  readonly sender: PartitionSender<B>;
   /** The batch that takes records now. */
   open: B | undefined;
   readonly #parts: ProducerPartitionParts<B>;
@@ -64,7 +63,12 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     this.#parts = parts;
     this.#sequences = ids === undefined ? undefined : new PartitionSequences(ids);
     const maxBatches = ids === undefined ? Number.POSITIVE_INFINITY : MAX_IN_FLIGHT_WITH_IDEMPOTENCE;
-    this.lane = new PartitionSender(topic, partition, this, maxBatches);
+    this.sender = new PartitionSender(topic, partition, this, maxBatches);
+  }
+
+  /** @deprecated Use `sender`. */
+  get lane(): PartitionSender<B> {
+    return this.sender;
   }
 
   get partition(): number {
@@ -101,12 +105,12 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
    */
   get mayExtend(): boolean {
     if (this.#sequences === undefined || this.#isSizeRefused) return false;
-    return this.#full.length > 0 || this.lane.isFull;
+    return this.#full.length > 0 || this.sender.isFull;
   }
 
   /** There may be a producer id now. */
   idReady(): void {
-    this.#sequences?.idReady(this.lane.resend);
+    this.#sequences?.idReady(this.sender.resend);
   }
 
   /** Settles everything that has not been sent. */

@@ -11,8 +11,8 @@
  * NOT_LEADER_OR_FOLLOWER at a broker. Where no partition can be read, and waiting here is no use, it fails with why.
  *
  * Invariants:
- *   C1  what is fetched and not sent is bounded by the node's limits.consumeBytes, and one message more a leader
- *   C2  records of one partition go out in offset order, each once, none before its start, none at or above its end
+ *   CST1  what is fetched and not sent is bounded by the node's limits.consumeBytes, and one message more a leader
+ *   CST2  records of one partition go out in offset order, each once, none before its start, none at or above its end
  */
 import { InvariantError, growingPauseMs, present } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';

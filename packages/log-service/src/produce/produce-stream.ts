@@ -4,7 +4,7 @@
  *
  * A request that is refused as a whole is answered with its error, and the stream goes on. Entries of
  * one partition are appended in the order of their requests, because messages of a stream arrive in
- * order (R1 of rpc) and each is handed on in the turn in which it arrives.
+ * order (RPC1) and each is handed on in the turn in which it arrives.
  *
  * Bounds: the stream is not read from while too many bytes of it, or of its caller, wait to be written
  * (write-budget.ts), nor while its client does not read answers. A client that goes away in the middle

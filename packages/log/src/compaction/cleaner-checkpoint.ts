@@ -4,8 +4,8 @@
  *
  * Kept in the checkpoint database, not among the batches: it changes in place. Losing it costs work and
  * keeps tombstones longer; it must never say too much:
- *   C1  below `cleanedTo`, every record that a later one below it supersedes is gone, on disk
- *   C2  a pass is listed only once what it removed is gone on disk
+ *   CL1  below `cleanedTo`, every record that a later one below it supersedes is gone, on disk
+ *   CL2  a pass is listed only once what it removed is gone on disk
  */
 import { crc32c } from '@barnabas/protocol';
 

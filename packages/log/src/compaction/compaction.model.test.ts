@@ -3,10 +3,10 @@
  * close, passes run with small maps and odd high watermarks, appends and reads go on under them, the log
  * is cut, and the machine dies at any point of a pass and loses any part of what was not synced.
  *
- *   M1  what is read was appended, where it was appended, and batches cover every offset
- *   M2  the last record of each key is there; of a tombstone, nothing older is there if it is gone
- *   M3  below what a finished pass calls clean, no record is there that a later one there supersedes
- *   M4  a tombstone does not go before its time
+ *   CM1  what is read was appended, where it was appended, and batches cover every offset
+ *   CM2  the last record of each key is there; of a tombstone, nothing older is there if it is gone
+ *   CM3  below what a finished pass calls clean, no record is there that a later one there supersedes
+ *   CM4  a tombstone does not go before its time
  */
 import { SeededRandom } from '@barnabas/common';
 import { BatchBuilder, decodeRecords } from '@barnabas/protocol';
@@ -150,7 +150,7 @@ class Play {
     this.log.appendAsLeader(builder.build(producer), { leaderEpoch: 0, now: timestamp });
   }
 
-  /** M1 to M4. */
+  /** CM1 to CM4. */
   async check(): Promise<void> {
     const found = await this.#read();
     const byOffset = new Map(this.written.map((record) => [record.offset, record]));

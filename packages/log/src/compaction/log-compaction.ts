@@ -8,7 +8,7 @@
  * Appends and reads go on. What changes the log's shape (truncation, retention, closing) gets its turn
  * between any two stretches of half a MiB; a pass that finds the log cut below what it has read gives up.
  *
- * Invariants: C1 and C2 of cleaner-checkpoint.ts; offsets, epochs and the order of records do not
+ * Invariants: CL1 and CL2 of cleaner-checkpoint.ts; offsets, epochs and the order of records do not
  * change; the last record of a key below the cleaned offset stays, unless it is a tombstone whose time
  * is over. Protocol: docs/protocols/partition-log.md, section 8.
  */

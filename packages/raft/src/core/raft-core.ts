@@ -14,7 +14,7 @@
  * Invariants, checked after every call:
  *   RC1  term and commit index never fall
  *   RC2  a leader has voted for itself in its term, and that vote is on its disk
- *   RC3  the log's own (raft-log.ts, L1 to L4)
+ *   RC3  the log's own (raft-log.ts, RL1 to RL5)
  * Protocol: docs/protocols/raft.md.
  */
 import { assert } from '@barnabas/common';

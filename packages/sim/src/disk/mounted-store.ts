@@ -2,7 +2,7 @@
  * One store on a simulated disk. A synced write is two events, so that the power can go between its
  * reaching the operating system and its reaching the disk. Calls of one process complete in any order.
  *
- * A write is refused whole or applied whole (S2 of the port); a sync puts on disk whatever was
+ * A write is refused whole or applied whole (KV2 of the port); a sync puts on disk whatever was
  * applied before it, as an fsync of LevelDB's write-ahead file does.
  */
 import { StoreError } from '@barnabas/store';
@@ -117,7 +117,7 @@ export class MountedStore implements KeyValueStore {
     return this.scope.delay(ms, `disk ${this.#name} ${what}`);
   }
 
-  /** Refuses calls after close, and lets close wait for those on their way (S5 of the port). */
+  /** Refuses calls after close, and lets close wait for those on their way (KV5 of the port). */
   async #call<T>(work: () => Promise<T>): Promise<T> {
     if (this.#closed) throw new StoreError('closed', 'the store is closed', this.store.location);
     this.#inFlight += 1;

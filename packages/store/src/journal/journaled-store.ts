@@ -3,9 +3,9 @@
  * disk share syncs. Everything else goes to the store as it is.
  *
  * Invariants:
- *   K1  an append that was acknowledged as synced is on disk: in the journal, or in the store;
- *   K2  the journal restores no key that was changed or deleted since. So before a write changes keys that the journal
- *       has puts for, the store is synced and those puts are marked as settled.
+ *   JS1  an append that was acknowledged as synced is on disk: in the journal, or in the store;
+ *   JS2  the journal restores no key that was changed or deleted since. So before a write changes keys that the journal
+ *        has puts for, the store is synced and those puts are marked as settled.
  */
 import { StoreError } from '../errors.js';
 import { copyOf, sizeOf } from '../operations.js';

@@ -1,6 +1,6 @@
 /**
  * Answers of one shard that wait until what they rest on is committed: until the high watermark has
- * reached the log end that their decision left behind (R3 of coordinator-shard.ts).
+ * reached the log end that their decision left behind (SH3 of coordinator-shard.ts).
  *
  * All wait equally long, and the log end only grows, so one queue is in order of offsets and of
  * deadlines at once.

@@ -3,10 +3,10 @@
  * leads the partition in one leader epoch. A port: replica-coordinator-log.ts has the real one.
  *
  * Rules for implementations:
- *   L1  `append` says in the same turn whether the batch is in the log; nothing else is appended meanwhile
- *   L2  the listener is told of every step of the high watermark, and of the end of the leadership once;
- *       it may not append from inside of either
- *   L3  the buffer of a batch is the caller's again when `append` returns
+ *   COL1  `append` says in the same turn whether the batch is in the log; nothing else is appended meanwhile
+ *   COL2  the listener is told of every step of the high watermark, and of the end of the leadership once;
+ *         it may not append from inside of either
+ *   COL3  the buffer of a batch is the caller's again when `append` returns
  */
 import type { ReadRequest, ReadResult } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';

@@ -2,15 +2,15 @@
  * Runs one loaded shard on the log of its partition, under the rules of coordinator-shard.ts: decides,
  * appends, replays, and answers when what an answer rests on is committed.
  *
- *   R2  records are appended and replayed in the turn of their decision; an append that is refused leaves
- *       nothing behind: COORDINATOR_NOT_AVAILABLE. A decision that is cut off between two batches stands as
- *       far as it went, and its answer is the same
- *   R3  every answer, refusals too, waits for the log end that its decision left behind. When that takes
- *       longer than `commitTimeoutMs`: REQUEST_TIMED_OUT if something was written, which may yet be
- *       committed; else COORDINATOR_NOT_AVAILABLE
- *   R4  `stop` answers all that wait; nothing is decided afterwards
- *   R5  ticks come from a timer
- *   R6  an answer for which nothing was written waits until this broker can know whether it leads still
+ *   RU1  records are appended and replayed in the turn of their decision; an append that is refused leaves
+ *        nothing behind: COORDINATOR_NOT_AVAILABLE. A decision that is cut off between two batches stands as
+ *        far as it went, and its answer is the same
+ *   RU2  every answer, refusals too, waits for the log end that its decision left behind. When that takes
+ *        longer than `commitTimeoutMs`: REQUEST_TIMED_OUT if something was written, which may yet be
+ *        committed; else COORDINATOR_NOT_AVAILABLE
+ *   RU3  `stop` answers all that wait; nothing is decided afterwards
+ *   RU4  ticks come from a timer
+ *   RU5  an answer for which nothing was written waits until this broker can know whether it leads still
  *
  * Owns: when the shard is asked. Does not own: what it decides; loading (shard-loader.ts); who leads
  * (coordinator.ts).
@@ -59,7 +59,7 @@ const RETRY_MS = 500;
 
 export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra = unknown> {
   readonly #waits: CommitWaits;
-  /** For one decision after the other (L3 in coordinator-log.ts): buffers of their own would keep V8 collecting. */
+  /** For one decision after the other (COL3 in coordinator-log.ts): buffers of their own would keep V8 collecting. */
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #stopped: BarnabasError | undefined;
   #tick: { readonly at: number; readonly timer: Timer } | undefined;
@@ -175,7 +175,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
   }
 
   /**
-   * Resolves with the answer once it may leave. Rejects with what the shard refuses, and with what R2 to R4 say.
+   * Resolves with the answer once it may leave. Rejects with what the shard refuses, and with what RU1 to RU3 say.
    * `isPatient`: it waits for as long as this broker leads.
    */
   async committed<T>(outcome: Outcome<T>, { isPatient = false } = {}): Promise<T> {

@@ -6,7 +6,7 @@
  *   active    it decides
  *   failed    its log could not be read; tried again       COORDINATOR_NOT_AVAILABLE
  * When the lead or the leader epoch moves it is dropped with all that waits (NOT_COORDINATOR, with the new
- * leader where the metadata names one), and loaded again if this broker leads again (R4 of coordinator-shard.ts).
+ * leader where the metadata names one), and loaded again if this broker leads again (SH4 of coordinator-shard.ts).
  *
  * Owns: which shards there are. Does not own: what they decide, how they are run (coordinator-runtime.ts).
  */

@@ -1,5 +1,5 @@
 /**
- * Fills a shard with what its partition holds: every record up to the log end, committed or not (R1 of
+ * Fills a shard with what its partition holds: every record up to the log end, committed or not (SH1 of
  * coordinator-shard.ts). Only this broker appends to the partition meanwhile, since it leads it, so the log
  * end stands still.
  *

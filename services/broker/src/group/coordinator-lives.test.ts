@@ -2,11 +2,11 @@
  * Random lives of a group whose coordinators lose the lead, their disks' tails and their in-sync replicas,
  * seen from outside: by what members are told and do.
  *
- *   K1  no two members believe that they own one partition. A member believes what it was last told, until
- *       it is told otherwise. (No member here is silent for a whole session: group-lives.test.ts tests that.)
- *   K2  an offset that was acknowledged is never taken back
- *   K3  an offset that is fetched was committed by some member
- *   K4  when all is well again the group settles, and every partition has an owner
+ *   CLT1  no two members believe that they own one partition. A member believes what it was last told, until
+ *         it is told otherwise. (No member here is silent for a whole session: group-lives.test.ts tests that.)
+ *   CLT2  an offset that was acknowledged is never taken back
+ *   CLT3  an offset that is fetched was committed by some member
+ *   CLT4  when all is well again the group settles, and every partition has an owner
  */
 import { InvariantError, SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -146,11 +146,11 @@ class Life {
     const found = new Map(fetched.map(({ partition, offset }) => [partition, offset]));
     for (const [partition, offset] of before) {
       if ((found.get(partition) ?? -1) < offset) {
-        throw new InvariantError('K2', { partition, acknowledged: offset, fetched: found.get(partition) });
+        throw new InvariantError('CLT2', { partition, acknowledged: offset, fetched: found.get(partition) });
       }
     }
     for (const [partition, offset] of found) {
-      if (offset > (this.asked.get(partition) ?? -1)) throw new InvariantError('K3', { partition, offset });
+      if (offset > (this.asked.get(partition) ?? -1)) throw new InvariantError('CLT3', { partition, offset });
     }
   }
 
@@ -208,7 +208,7 @@ class Life {
       for (const { topicId, partition } of owned) {
         const key = `${topicId}/${partition}`;
         const other = owners.get(key);
-        if (other !== undefined) throw new InvariantError('K1', { partition, one: other, other: id });
+        if (other !== undefined) throw new InvariantError('CLT1', { partition, one: other, other: id });
         owners.set(key, id);
       }
     }
@@ -229,7 +229,7 @@ class Life {
       this.#checkOwners();
     }
     const owned = this.members.reduce((sum, member) => sum + member.owned.length, 0);
-    if (owned !== this.#partitions) throw new InvariantError('K4', { owned, partitions: this.#partitions });
+    if (owned !== this.#partitions) throw new InvariantError('CLT4', { owned, partitions: this.#partitions });
     const { shard } = await at.at().runnerFor('g');
     shard.checkAll();
     this.#fetch();

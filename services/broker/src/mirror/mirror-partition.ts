@@ -7,10 +7,10 @@
  *   pausing    after a failure, which `progress` tells
  *
  * Invariants:
- *   M1  a batch stands at the offset that it has in the source, with the same records
- *   M2  the metadata log knows a leader epoch of the source before a batch of it is appended: a successor can tell the
- *       source which log it has
- *   M3  records go only where the source says that it has others; then a new leader epoch begins, and this object ends
+ *   MIR1  a batch stands at the offset that it has in the source, with the same records
+ *   MIR2  the metadata log knows a leader epoch of the source before a batch of it is appended: a successor can tell the
+ *         source which log it has
+ *   MIR3  records go only where the source says that it has others; then a new leader epoch begins, and this object ends
  * Protocol: docs/protocols/mirroring.md.
  */
 import { InvariantError, growingPauseMs } from '@barnabas/common';

@@ -2,11 +2,11 @@
  * Reads batches for one follower and sends them: whose turn it is, and how much may be sent.
  *
  * Invariants:
- *   S1  batches of a handle go out in order, each once, each beginning where the last ended; nothing
- *       follows its `ended`
- *   S2  batches go out only while the credit that they use is above 0, which one message may overdraw;
- *       those of partitions in sync also beyond it, by `overdraftBytes`
- *   S3  at most MAX_READS messages are read ahead of a follower that does not read or grants no credit
+ *   BSE1  batches of a handle go out in order, each once, each beginning where the last ended; nothing
+ *         follows its `ended`
+ *   BSE2  batches go out only while the credit that they use is above 0, which one message may overdraw;
+ *         those of partitions in sync also beyond it, by `overdraftBytes`
+ *   BSE3  at most MAX_READS messages are read ahead of a follower that does not read or grants no credit
  * Fairness: there is a line for partitions in sync, which producers wait for, and one for those that catch
  * up, whose disks may keep the whole credit for seconds. Both take turns, as handles in a line do, one message each.
  * Protocol: docs/protocols/replication.md, section 3; of throttles, section 10.

@@ -3,7 +3,7 @@
  * logs part. Decides nothing about replicas: what a follower says goes to the driver.
  *
  *   served        one partition of the stream
- *   batch-sender  whose turn it is, and how much may be sent (S1 to S3)
+ *   batch-sender  whose turn it is, and how much may be sent (BSE1 to BSE3)
  *   mark-sender   how far the leader is
  * Protocol: docs/protocols/replication.md, section 3.
  */

@@ -1,6 +1,6 @@
 /**
  * Appends to the logs of replicas: what producers send to a leader here, and what leaders send to a
- * follower here. Whether the log has taken it is told inside the turn that ordered it (T1 of turns.ts);
+ * follower here. Whether the log has taken it is told inside the turn that ordered it (TU1 of turns.ts);
  * that it is stable, or that the disk has failed, once the disk has spoken.
  *
  * What becomes of an append is told of the partition that made it: one that was taken away and is here

@@ -3,7 +3,7 @@
  * others say or have found out becomes an event of the core; what the core orders is carried out. Does
  * not decide anything: that is the core's part.
  *
- *   turns                one event in, its effects out; the rules T1 to T3
+ *   turns                one event in, its effects out; the rules TU1 to TU3
  *   replica-effects      carries them out, with the help of
  *     replica-appends, replica-logs, replica-timers, partition-listeners
  *   key-lookups          what conditions of appends ask, before their turn

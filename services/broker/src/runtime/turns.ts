@@ -6,9 +6,9 @@
  * replica-effects.ts.
  *
  * Rules:
- *   T1  an append is carried out, and reported back, inside the turn that ordered it (`within`)
- *   T2  an event that comes up while a turn runs waits for its end (`take`)
- *   T3  a broken invariant ends the turns: no more events are taken, and `onFault` is told once
+ *   TU1  an append is carried out, and reported back, inside the turn that ordered it (`within`)
+ *   TU2  an event that comes up while a turn runs waits for its end (`take`)
+ *   TU3  a broken invariant ends the turns: no more events are taken, and `onFault` is told once
  */
 import { InvariantError } from '@barnabas/common';
 import type { ReplicaEffect, ReplicaEvent, ReplicaManager } from '../core/index.js';

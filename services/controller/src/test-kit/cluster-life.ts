@@ -384,16 +384,19 @@ export class ClusterLife {
     const rules = new TopicRules(this.core.image, at.topic, this.core.settings.defaults);
     const all = (ids: readonly number[]) => ids.every((id) => replicas.includes(id));
     const usable = (id: number) => this.#serves(id) && !partition.offlineReplicas.includes(id);
-    assert(isr.length > 0 && all(isr), 'S1', { name, isr: isr.join() });
+    assert(isr.length > 0 && all(isr), 'the ISR has members, all of them replicas', { name, isr: isr.join() });
     assert(leader === NO_LEADER || isr.includes(leader), 'PC1: a leader is in sync', { name, leader });
-    assert(all(elr) && !elr.some((id) => isr.includes(id)), 'S2', { name, elr: elr.join() });
+    assert(all(elr) && !elr.some((id) => isr.includes(id)), 'eligible replicas are replicas outside the ISR', {
+      name,
+      elr: elr.join(),
+    });
     assert(
       elr.length === 0 || isr.length < rules.minIsr(replicas.length),
       'PC2: no replica is eligible beside a large ISR',
       { name },
     );
     assert(leader !== NO_LEADER || ![...isr, ...elr].some(usable), 'PC3: a partition has a leader', { name });
-    assert(all(addingReplicas) && all(removingReplicas), 'S4', { name });
+    assert(all(addingReplicas) && all(removingReplicas), 'what is added or removed is a replica', { name });
     if (before !== undefined && before !== partition) this.#checkStep(at, before);
     this.#checkData(at, before);
     for (const id of data.logs.keys()) if (!replicas.includes(id)) data.logs.delete(id);

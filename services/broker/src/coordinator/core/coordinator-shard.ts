@@ -3,15 +3,15 @@
  * topic. Groups, share groups and transactions each have one, in their folder core.
  *
  * Rules for the runtime (coordinator-runtime.ts):
- *   R1  load every record of the partition, in order, then call `loaded` and `metadataChanged`, before the
- *       shard decides; then `metadataChanged` with every image that follows
- *   R2  append the records of a decision and replay them before the next decision, or neither; a decision
- *       that could not be appended whole is replayed as far as it was
- *   R3  an answer, also one that changes nothing, leaves when the high watermark has reached the log end
- *       that the decision left behind: it may rest on records that are not committed yet
- *   R4  a shard whose partition is led elsewhere, or in another leader epoch, is dropped: what it appended
- *       and did not see committed may be gone
- *   R5  call `tick` at `wakeAt`
+ *   SH1  load every record of the partition, in order, then call `loaded` and `metadataChanged`, before the
+ *        shard decides; then `metadataChanged` with every image that follows
+ *   SH2  append the records of a decision and replay them before the next decision, or neither; a decision
+ *        that could not be appended whole is replayed as far as it was
+ *   SH3  an answer, also one that changes nothing, leaves when the high watermark has reached the log end
+ *        that the decision left behind: it may rest on records that are not committed yet
+ *   SH4  a shard whose partition is led elsewhere, or in another leader epoch, is dropped: what it appended
+ *        and did not see committed may be gone
+ *   SH5  call `tick` at `wakeAt`
  */
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 

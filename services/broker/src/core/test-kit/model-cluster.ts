@@ -3,9 +3,9 @@
  * real cores, everything around them a model. What happens next is a matter of dice.
  *
  * After every step it holds, or `check` throws:
- *   M1  what some leader has committed, no leader's committed prefix contradicts
- *   M2  everybody in the controller's ISR and eligible replicas has all of it on disk
- *   M3  what was acknowledged with acks=all is in it
+ *   MCL1  what some leader has committed, no leader's committed prefix contradicts
+ *   MCL2  everybody in the controller's ISR and eligible replicas has all of it on disk
+ *   MCL3  what was acknowledged with acks=all is in it
  * Streams are ordered, at most once, and break losing what is on their way; calls to the controller come in
  * any order, or too late, or never; disks keep of what is not synced as much as they like.
  */
@@ -120,10 +120,10 @@ export class ModelCluster {
       const { highWatermark } = partition;
       for (let offset = 0; offset < highWatermark; offset++) {
         const [entry, known] = [log[offset], this.committed[offset]];
-        if (entry === undefined) throw new Error(`M1: broker ${id} has committed ${offset} and does not have it`);
+        if (entry === undefined) throw new Error(`MCL1: broker ${id} has committed ${offset} and does not have it`);
         if (known === undefined) this.committed.push(entry);
         else if (known.value !== entry.value) {
-          throw new Error(`M1: at ${offset} ${known.value} was committed, broker ${id} has ${entry.value}`);
+          throw new Error(`MCL1: at ${offset} ${known.value} was committed, broker ${id} has ${entry.value}`);
         }
       }
     }
@@ -134,11 +134,11 @@ export class ModelCluster {
       const { log, stable } = node;
       const lacks = this.committed.findIndex(({ value }, offset) => offset >= stable || log[offset]?.value !== value);
       if (lacks !== -1 && !this.#isKnownLoss(id)) {
-        throw new Error(`M2: broker ${id} may be elected and lacks ${lacks}: ${this.describe()}`);
+        throw new Error(`MCL2: broker ${id} may be elected and lacks ${lacks}: ${this.describe()}`);
       }
     }
     for (const value of this.acknowledged) {
-      if (!this.committed.some((entry) => entry.value === value)) throw new Error(`M3: ${value} is not committed`);
+      if (!this.committed.some((entry) => entry.value === value)) throw new Error(`MCL3: ${value} is not committed`);
     }
   }
 

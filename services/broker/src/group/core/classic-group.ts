@@ -11,9 +11,9 @@
  * (classic-groups.ts).
  *
  * Invariants:
- *   C1  every member knows one protocol that all know
- *   C2  a generation has the same members from its beginning to its end, but for those that leave it and static ones
- *       whose place another process has taken
+ *   CG1  every member knows one protocol that all know
+ *   CG2  a generation has the same members from its beginning to its end, but for those that leave it and static ones
+ *        whose place another process has taken
  * Protocol: docs/protocols/groups.md, section 13.
  */
 import type { internal, v1 } from '@barnabas/protocol';
@@ -93,7 +93,7 @@ export class ClassicGroup {
     return [...this.#members.values()].find((member) => member.instanceId === instanceId);
   }
 
-  /** Whether a member that knows these protocols keeps C1; `memberId` is its own, whose earlier ones do not count. */
+  /** Whether a member that knows these protocols keeps CG1; `memberId` is its own, whose earlier ones do not count. */
   accepts(memberId: string, protocolType: string, protocols: readonly v1.GroupProtocol[]): boolean {
     const others = [...this.#members.values()].filter(({ id }) => id !== memberId);
     if (others.length === 0) return true;

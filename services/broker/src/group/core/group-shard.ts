@@ -7,7 +7,7 @@
  * use. Does not own: the log, who leads it, when an answer may leave (the runtime), what a group does
  * (heartbeat.ts, offsets.ts, group-admin.ts; classic-groups.ts where the members assign).
  *
- * It is run under the rules R1 to R5 of coordinator/core/coordinator-shard.ts; `tick` comes at least twice a session
+ * It is run under the rules SH1 to SH5 of coordinator/core/coordinator-shard.ts; `tick` comes at least twice a session
  * timeout.
  * Protocol: docs/protocols/groups.md.
  */

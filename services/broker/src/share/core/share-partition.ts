@@ -9,8 +9,8 @@
  * A record whose header says when it is to be delivered takes its place behind the others of its key at that time.
  *
  * Invariants:
- *   S2  what is done with is never delivered
- *   S3  of the records with one key at most one is ready, acquired or waiting: the first
+ *   SP1  what is done with is never delivered
+ *   SP2  of the records with one key at most one is ready, acquired or waiting: the first
  * What is done with, and how often others were delivered, is in `progress`, and changes by replay alone. All else is
  * made again by reading the partition from the start offset on. Memory: 16 bytes for a record that waits for its first
  * delivery, and an entry for each other one between start and read offset.

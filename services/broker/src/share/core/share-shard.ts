@@ -1,6 +1,6 @@
 /**
  * The share groups of one partition of __share_group_state, at the broker that leads it: their coordinator. Pure; run
- * under the rules R1 to R5 of coordinator/core/coordinator-shard.ts. Its runner (share/share-runner.ts) reads the groups'
+ * under the rules SH1 to SH5 of coordinator/core/coordinator-shard.ts. Its runner (share/share-runner.ts) reads the groups'
  * partitions, hands the records in, and asks which consumers get them.
  *
  * Written down before it is answered: what is done with, each delivery that has failed, settings. Not written down:

@@ -1,6 +1,6 @@
 /**
  * The transactional ids of one partition of __transaction_state, at the broker that leads it: their
- * coordinator. Pure; run under the rules R1 to R5 of coordinator/core/coordinator-shard.ts.
+ * coordinator. Pure; run under the rules SH1 to SH5 of coordinator/core/coordinator-shard.ts.
  *
  *   Empty, CompleteCommit, CompleteAbort  --add-->  Ongoing  --end, time-out, next producer-->
  *   PrepareCommit or PrepareAbort  --every partition and group has been told-->  CompleteCommit, CompleteAbort

@@ -4,10 +4,10 @@
  * committed; topics grow. Judges from outside, by what members were told and do, never by the shard's
  * own bookkeeping:
  *
- *   J1  no two members work on a partition, unless one of them lies or has been removed from the group
- *   J2  no commit is accepted for a partition that another member works on, if that one is neither
- *   J3  an offset whose commit was answered does not go back, even when the coordinator moves
- *   J4  once faults end, the group becomes stable, with every partition owned, balanced within one
+ *   GL1  no two members work on a partition, unless one of them lies or has been removed from the group
+ *   GL2  no commit is accepted for a partition that another member works on, if that one is neither
+ *   GL3  an offset whose commit was answered does not go back, even when the coordinator moves
+ *   GL4  once faults end, the group becomes stable, with every partition owned, balanced within one
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -82,7 +82,7 @@ export class GroupLife {
   #commits: CommitLetter[] = [];
   /** Committed by the quorum of the log: what no coordinator loses. */
   #committedTo = 0;
-  /** Answered commits, for J3. */
+  /** Answered commits, for GL3. */
   readonly #answered = new Map<PartitionKey, number>();
   /** Every partition that some member was told to own. */
   readonly #seen = new Set<PartitionKey>();
@@ -272,7 +272,7 @@ export class GroupLife {
       if (decided.response[0]?.error !== undefined) this.#counts.refusedCommits++;
       else {
         const worker = this.#workers().get(partition);
-        if (worker !== undefined && worker !== from) this.#fail(`J2: ${from.id} commits ${partition} of ${worker.id}`);
+        if (worker !== undefined && worker !== from) this.#fail(`GL2: ${from.id} commits ${partition} of ${worker.id}`);
         if (isAppended) this.#answered.set(partition, Math.max(offset, this.#answered.get(partition) ?? 0));
       }
     } catch (error) {
@@ -349,7 +349,7 @@ export class GroupLife {
       if (consumer.isLiar || isFenced) continue;
       for (const key of consumer.working.keys()) {
         const other = workers.get(key);
-        if (other !== undefined) this.#fail(`J1: ${consumer.id} and ${other.id} work on ${key}`);
+        if (other !== undefined) this.#fail(`GL1: ${consumer.id} and ${other.id} work on ${key}`);
         workers.set(key, consumer);
       }
     }
@@ -361,7 +361,7 @@ export class GroupLife {
     const group = this.#at.shard.group(GROUP);
     for (const [key, offset] of this.#answered) {
       const now = group?.offsets.get(key)?.offset ?? -1;
-      if (now < offset) this.#fail(`J3: ${key} was committed at ${offset} and is at ${now}`);
+      if (now < offset) this.#fail(`GL3: ${key} was committed at ${offset} and is at ${now}`);
     }
   }
 
@@ -380,15 +380,15 @@ export class GroupLife {
       this.#pass(1_000);
     }
     const group = this.#at.shard.group(GROUP);
-    if (group === undefined || stateOf(group) !== 'Stable') this.#fail('J4: the group is not stable');
+    if (group === undefined || stateOf(group) !== 'Stable') this.#fail('GL4: the group is not stable');
     const loads = [...group.members.values()].map(({ assigned }) => assigned.size);
     const partitions = ['orders', 'payments'].reduce(
       (sum, name) => sum + (this.#at.metadata.image.topics.named(name)?.partitions.length ?? 0),
       0,
     );
-    if (group.owners.size !== partitions) this.#fail(`J4: ${group.owners.size} of ${partitions} partitions are owned`);
-    if (Math.max(...loads) - Math.min(...loads) > 1) this.#fail(`J4: loads are ${loads.join()}`);
-    if (group.members.size !== this.#alive().length) this.#fail('J4: the members are not those that live');
+    if (group.owners.size !== partitions) this.#fail(`GL4: ${group.owners.size} of ${partitions} partitions are owned`);
+    if (Math.max(...loads) - Math.min(...loads) > 1) this.#fail(`GL4: loads are ${loads.join()}`);
+    if (group.members.size !== this.#alive().length) this.#fail('GL4: the members are not those that live');
   }
 
   #beatTruly(consumer: Consumer): void {
