@@ -1,107 +1,165 @@
 /**
- * What a second broker on the same machine is worth. The client costs next to nothing: it sends the same encoded batch
- * again and again to the leaders of all partitions.
+ * What a second broker on the same machine is worth. The client costs next to nothing: it sends the same encoded request
+ * again and again to the port for Kafka's clients of each partition's leader.
  */
+import fs from 'node:fs';
+import { connect } from 'node:net';
+import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { BarnabasClient } from '@barnabas/client';
-import { BatchBuilder, errorFromProto, v1 } from '@barnabas/protocol';
-import { createConnector } from '@barnabas/rpc';
-import type { MessageStream } from '@barnabas/rpc';
+import { KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
+import { BatchBuilder, KafkaReader, KafkaWriter } from '@barnabas/protocol';
+import { Asker, toWrite } from '../kafka-programs/answers/asker.js';
+import { freeRange } from '../support/ports.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, median, noise } from './measure.js';
 import type { Bench } from './rows.js';
 
+const TOPIC = 'cores';
 const BROKERS = [1, 2];
 const PARTITIONS = 4;
 const RECORD_BYTES = 1024;
-const BATCH_BYTES = 256 * 1024;
-/** Of each partition. */
-const IN_FLIGHT = 4;
+/** `inFlight` is of each partition. */
+const LOADS = [
+  { records: 1, inFlight: 16 },
+  { records: 16, inFlight: 16 },
+  { records: 256, inFlight: 4 },
+] as const;
+/** Of Produce: it names topics, and its header has no tags. */
+const VERSION = 7;
 
-export async function benchCores({ rows, directory, scale }: Bench): Promise<void> {
-  console.error(`Batches of ${BATCH_BYTES / 1024} KiB to ${PARTITIONS} partitions, sent as they are`);
-  const rounds = Math.max(2, Math.round(5 * scale));
-  const seconds = Math.max(1, Math.round(6 * scale));
-  const runs = new Map<number, Run[]>(BROKERS.map((count) => [count, []]));
-  for (let round = 0; round < rounds; round++) {
-    for (const count of round % 2 === 0 ? BROKERS : BROKERS.toReversed()) {
-      runs.get(count)?.push(await write(`${directory}/cores-${count}-${round}`, count, seconds));
-    }
-  }
-  const of = (count: number, what: keyof Run) => median((runs.get(count) ?? []).map((run) => run[what]));
-  for (const count of BROKERS) {
-    rows.add({
-      name: `1 KiB records to ${count} broker${count === 1 ? '' : 's'} on this machine`,
-      value: of(count, 'rate'),
-      unit: 'records/s',
-      note: `${(of(count, 'rate') / of(1, 'rate')).toFixed(2)} × one; client ${of(count, 'clientCores').toFixed(2)} cores`,
-    });
-  }
-}
+type Load = (typeof LOADS)[number];
 
 interface Run {
   readonly rate: number;
   readonly clientCores: number;
+  /** Of the whole machine. */
+  readonly busyCores: number;
 }
 
-async function write(dataDir: string, brokers: number, seconds: number): Promise<Run> {
-  const server = await Server.start({ dataDir, args: ['--brokers', `${brokers}`] });
-  const client = new BarnabasClient({ bootstrap: server.bootstrap });
-  const connector = createConnector({ clientId: 'bench' });
-  try {
-    await client.admin().createTopics([{ name: 'cores', partitions: PARTITIONS, replicationFactor: 1 }]);
-    const [[topic], cluster] = await Promise.all([
-      client.admin().describeTopics(['cores']),
-      client.admin().describeCluster(),
-    ]);
-    const addresses = new Map(cluster.brokers.map(({ id, address }) => [id, address]));
-    const { batch, records } = makeBatch();
-    const [began, cpu] = [performance.now(), cpuSeconds(process.pid) ?? 0];
-    const end = began + seconds * 1_000;
-    const sent = await Promise.all(
-      (topic?.partitions ?? []).map(({ partition, leader }) => {
-        const stream = connector
-          .channel(addresses.get(leader) ?? '')
-          .client(v1.LogServiceDefinition)
-          .produceStream();
-        return send(stream, { topic: 'cores', partition, payload: { $case: 'batch', batch } }, end);
-      }),
-    );
-    const took = (performance.now() - began) / 1_000;
-    const batches = sent.reduce((sum, one) => sum + one, 0);
-    return { rate: (batches * records) / took, clientCores: ((cpuSeconds(process.pid) ?? 0) - cpu) / took };
-  } finally {
-    connector.close();
-    await client.close();
-    await server.stop();
+export async function benchCores({ rows, directory, scale }: Bench): Promise<void> {
+  console.error(`Batches to ${PARTITIONS} partitions, sent as they are`);
+  const rounds = Math.max(2, Math.round(4 * scale));
+  const seconds = Math.max(0.5, 4 * scale);
+  const runs = new Map<number, Run[][]>(BROKERS.map((count) => [count, []]));
+  for (let round = 0; round < rounds; round++) {
+    for (const count of round % 2 === 0 ? BROKERS : BROKERS.toReversed()) {
+      runs.get(count)?.push(await runLoads(`${directory}/cores-${count}-${round}`, count, seconds));
+    }
+  }
+  for (const [index, { records }] of LOADS.entries()) {
+    const of = (count: number, what: keyof Run) =>
+      median((runs.get(count) ?? []).map((run) => run[index]?.[what] ?? 0));
+    for (const count of BROKERS) {
+      const cores = `${of(count, 'busyCores').toFixed(2)} cores busy, ${of(count, 'clientCores').toFixed(2)} by the client`;
+      rows.add({
+        name: `1 KiB records in batches of ${records} to ${count} broker${count === 1 ? '' : 's'} on this machine`,
+        value: of(count, 'rate'),
+        unit: 'records/s',
+        note: `${(of(count, 'rate') / of(1, 'rate')).toFixed(2)} × one; ${cores}`,
+      });
+    }
   }
 }
 
-type ProduceStream = MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
-
-/** Until `end`, and until everything is answered. Resolves with the batches that were written. */
-function send(stream: ProduceStream, entry: v1.ProduceEntry, end: number): Promise<number> {
-  const request: v1.ProduceRequest = { acks: v1.Acks.ALL, timeoutMs: 0, entries: [entry] };
-  return new Promise((resolve, reject) => {
-    let [sent, answered] = [0, 0];
-    const next = () => void stream.write({ correlationId: ++sent, request, answerEarly: false });
-    stream.handle({
-      onMessage: ({ response, error }) => {
-        const refusal = error ?? response?.results[0]?.error;
-        if (refusal !== undefined) return reject(errorFromProto(refusal));
-        answered++;
-        if (performance.now() < end) return next();
-        if (answered === sent) stream.end();
-      },
-      onClose: (error) => (error === undefined ? resolve(answered) : reject(error)),
-    });
-    for (let n = 0; n < IN_FLIGHT; n++) next();
-  });
+/** A run for each of LOADS, after one that warms the brokers up. */
+async function runLoads(dataDir: string, brokers: number, seconds: number): Promise<Run[]> {
+  const address = `127.0.0.1:${await freeRange(brokers)}`;
+  const set = { 'kafka.listener': `PLAINTEXT://${address}` };
+  const server = await Server.start({ dataDir, set, args: ['--brokers', `${brokers}`] });
+  try {
+    const leaders = await createTopic(server, address);
+    await run(leaders, LOADS[0], 1.5 * seconds);
+    const runs: Run[] = [];
+    for (const load of LOADS) runs.push(await run(leaders, load, seconds));
+    return runs;
+  } finally {
+    await server.stop();
+    fs.rmSync(dataDir, { recursive: true });
+  }
 }
 
-function makeBatch(): { readonly batch: Buffer; readonly records: number } {
-  const builder = new BatchBuilder({ maxBytes: BATCH_BYTES });
-  const value = noise(RECORD_BYTES, 1);
-  while (builder.tryAppend({ key: null, value, headers: [], timestamp: Date.now() }));
-  return { records: builder.recordCount, batch: builder.build() };
+interface Leader {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Resolves with the leaders of its partitions, in their order, once they take records. */
+async function createTopic(server: Server, kafkaAddress: string): Promise<Leader[]> {
+  const client = new BarnabasClient({ bootstrap: server.bootstrap });
+  const asker = new Asker(kafkaAddress);
+  try {
+    await client.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 1 }]);
+    const producer = client.producer();
+    for (let partition = 0; partition < PARTITIONS; partition++)
+      await producer.send({ topic: TOPIC, partition, value: '' });
+    const { brokers, topics } = await asker.ask('metadata', { topics: [{ name: TOPIC }] });
+    return (topics[0]?.partitions ?? []).flatMap(({ leaderId }) => brokers.filter(({ nodeId }) => nodeId === leaderId));
+  } finally {
+    asker.close();
+    await client.close();
+  }
+}
+
+async function run(leaders: readonly Leader[], { records, inFlight }: Load, seconds: number): Promise<Run> {
+  const builder = new BatchBuilder({ maxBytes: Infinity });
+  for (let n = 0; n < records; n++) {
+    builder.tryAppend({ key: null, value: noise(RECORD_BYTES, n + 1), headers: [], timestamp: Date.now() });
+  }
+  const batch = builder.build();
+  const [began, cpu, busy] = [performance.now(), cpuSeconds(process.pid) ?? 0, busySeconds()];
+  const end = began + seconds * 1_000;
+  const sent = await Promise.all(
+    leaders.map((leader, partition) => send(leader, requestOf(partition, batch), inFlight, end)),
+  );
+  const took = (performance.now() - began) / 1_000;
+  return {
+    rate: (sent.reduce((sum, one) => sum + one, 0) * records) / took,
+    clientCores: ((cpuSeconds(process.pid) ?? 0) - cpu) / took,
+    busyCores: (busySeconds() - busy) / took,
+  };
+}
+
+const busySeconds = (): number =>
+  os.cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0) / 1_000;
+
+function requestOf(partition: number, batch: Buffer): Buffer {
+  const header = new KafkaWriter().int16(KEYS.produce).int16(VERSION).int32(0).string('bench');
+  return new KafkaWriter()
+    .bytes(writeRequest(KEYS.produce, VERSION, header, toWrite(TOPIC, partition, batch)).build())
+    .build();
+}
+
+/** Until `end`, and until everything is answered. Resolves with the requests that were written. */
+function send({ host, port }: Leader, request: Buffer, inFlight: number, end: number): Promise<number> {
+  const requests = Buffer.concat(Array.from({ length: inFlight }, () => request));
+  const socket = connect({ host, port, noDelay: true });
+  return new Promise<number>((resolve, reject) => {
+    let [sent, answered] = [inFlight, 0];
+    let rest: Buffer = Buffer.alloc(0);
+    socket
+      .on('error', reject)
+      .on('end', () => reject(new Error(`the broker at ${host}:${port} has closed the connection`)));
+    socket.on('data', (piece: Buffer) => {
+      for (
+        rest = Buffer.concat([rest, piece]);
+        rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0);
+        answered++
+      ) {
+        const { responses } = readResponse(
+          KEYS.produce,
+          VERSION,
+          new KafkaReader(rest.subarray(8, 4 + rest.readInt32BE(0))),
+        );
+        const errorCode = responses[0]?.partitionResponses[0]?.errorCode;
+        if (errorCode !== 0)
+          return reject(new Error(`the broker at ${host}:${port} refuses a batch with error ${errorCode}`));
+        rest = rest.subarray(4 + rest.readInt32BE(0));
+      }
+      if (performance.now() >= end) return answered === sent ? resolve(answered) : undefined;
+      socket.write(requests.subarray(0, (answered + inFlight - sent) * request.length));
+      sent = answered + inFlight;
+    });
+    socket.write(requests);
+  }).finally(() => socket.destroy());
 }

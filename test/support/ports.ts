@@ -15,6 +15,15 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return ports;
 }
 
+/** The first of so many free ports in a row. */
+export async function freeRange(count: number): Promise<number> {
+  for (;;) {
+    const [first = LEAST] = await freePorts(1);
+    const found = await Promise.all(Array.from({ length: count }, (_, index) => isFree(first + index)));
+    if (!found.includes(false)) return first;
+  }
+}
+
 function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
