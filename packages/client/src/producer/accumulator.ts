@@ -7,6 +7,7 @@
  *   AC3  batches that are not settled hold no more than buffer.memory
  *   AC4  a batch is a whole transaction only if nothing else of that transaction was ever in a batch
  */
+import type { Timer } from '@barnabas/common';
 import type { BarnabasError, BatchBuilderOptions, Record as BatchRecord } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicMetadata } from '../cluster/cluster-view.js';
@@ -43,6 +44,12 @@ export interface AccumulatorParts {
  * committed right after its records were sent needs nothing but the batch.
  */
 const HELD_TURNS = 16;
+/**
+ * After so many small records without an answer a loop is asked to let the event loop turn. Else it fills buffer.memory before
+ * anything is sent, and keeps it full: the promises of all those records then cost more than sending them does.
+ */
+const BURST_RECORDS = 1024;
+const SMALL_VALUE_BYTES = 512;
 
 export class Accumulator {
   readonly #parts: AccumulatorParts;
@@ -53,6 +60,11 @@ export class Accumulator {
   readonly #linger: LingerQueue;
   readonly #incomplete = new Set<ProducerBatch>();
   #drainWaiters: (() => void)[] = [];
+  /** The program has called `drained`. One that only looks at `isWritable` may drop records, and is not asked to pause. */
+  #doesWait = false;
+  /** Small records since the last outcome or pause. */
+  #burst = 0;
+  #pause: Timer | undefined;
   /** Flushes under way: nothing lingers. */
   #flushes = 0;
   /** Begun in the open transaction. */
@@ -84,16 +96,21 @@ export class Accumulator {
     });
   }
 
-  /** Whether a record would be placed at once, or soon, as far as memory goes. */
   get isWritable(): boolean {
+    return this.#pause === undefined && this.#hasRoom;
+  }
+
+  /** Whether a record would be placed at once, or soon, as far as memory goes. */
+  get #hasRoom(): boolean {
     if (this.#waiting.isMemoryAwaited || this.#waiting.isTopicAwaited) return false;
     return this.#memory.hasRoom;
   }
 
   /** Resolves when isWritable is true. */
   drained(): Promise<void> {
+    this.#doesWait = true;
     if (this.isWritable) return Promise.resolve();
-    this.#linger.hurry();
+    if (!this.#hasRoom) this.#linger.hurry();
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
@@ -109,6 +126,9 @@ export class Accumulator {
     if (topic === undefined) this.#waiting.waitForTopic({ source, record, resolve, condition });
     else if (this.#waiting.isMemoryAwaited || !this.#place(topic, source, record, resolve, condition)) {
       this.#waiting.waitForMemory({ source, record, resolve, condition });
+    }
+    if (this.#doesWait && (record.value?.length ?? 0) < SMALL_VALUE_BYTES && ++this.#burst === BURST_RECORDS) {
+      this.#pause = this.#parts.router.environment.timers.after(0, () => this.#endBurst());
     }
   }
 
@@ -158,7 +178,7 @@ export class Accumulator {
     this.#linger.close();
     this.#waiting.abort(error);
     for (const partition of this.#partitions()) partition.abort(error);
-    this.#tellDrained();
+    this.#endBurst();
   }
 
   /** What is on its way fails with `error` too: answers that still come are ignored. */
@@ -347,7 +367,7 @@ export class Accumulator {
     this.#parts.onSettled(batch, outcome);
     spend(batch.flushTokens);
     this.#waiting.placeAll();
-    this.#tellDrained();
+    this.#endBurst();
     // What has just been placed must not linger while others wait for its memory.
     if (this.#waiting.isMemoryAwaited || this.#drainWaiters.length > 0) this.#linger.hurry();
   }
@@ -356,6 +376,13 @@ export class Accumulator {
     resolve(Promise.reject(error));
     this.#parts.onRefused(source, error);
     spend(flushTokens);
+  }
+
+  #endBurst(): void {
+    this.#pause?.cancel();
+    this.#pause = undefined;
+    this.#burst = 0;
+    this.#tellDrained();
   }
 
   #tellDrained(): void {

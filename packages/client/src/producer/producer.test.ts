@@ -303,6 +303,35 @@ describe('back-pressure', () => {
     expect(harness.cluster.records('t')).toHaveLength(101);
   });
 
+  describe('a loop of sends', () => {
+    const sendWhileWritable = (producer: Producer) => {
+      const sent: Promise<unknown>[] = [];
+      while (producer.writable && sent.length < 5_000) sent.push(producer.send({ topic: 't', value: 'v' }));
+      return sent;
+    };
+
+    test('pauses after a thousand records, for no answer and without an end to lingering', async () => {
+      const producer = start({ batchSize: 1_000_000, lingerMs: 60_000 });
+      await harness.run(Promise.all([producer.send({ topic: 't', value: 'first' }), producer.flush()]));
+      await producer.drained();
+      for (let burst = 0; burst < 3; burst++) {
+        expect(sendWhileWritable(producer)).toHaveLength(1_024);
+        await harness.run(producer.drained());
+      }
+      await settle(20);
+      expect(values()).toEqual(['first']);
+      await harness.run(producer.flush());
+      expect(values()).toHaveLength(1 + 3 * 1_024);
+    });
+
+    test('does not pause in a program that never waits for drained', async () => {
+      const producer = start();
+      await harness.run(producer.send({ topic: 't', value: 'first' }));
+      expect(sendWhileWritable(producer)).toHaveLength(5_000);
+      await harness.run(producer.flush());
+    });
+  });
+
   test('small content does not take whole batches of memory, however many partitions there are', async () => {
     const producer = start({ batchSize: 1_000_000, bufferMemory: 2_000_000 }, { topics: { t: 40 } });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
