@@ -153,10 +153,10 @@ export class Accumulator {
     const [partition] = this.#written;
     if (partition === undefined || this.#written.size > 1 || this.#waiting.all.length > 0) return undefined;
     const { clock } = this.#parts.router.environment;
-    const marker = ProducerBatch.marker(this.#batchParts(partition.sender.topic, partition.partition), clock.now());
+    const marker = ProducerBatch.marker(this.#batchParts(partition.lane.topic, partition.partition), clock.now());
     this.#incomplete.add(marker);
     partition.add(marker);
-    this.#parts.dispatcher.ready(partition.sender, marker.deadlineMs);
+    this.#parts.dispatcher.ready(partition.lane, marker.deadlineMs);
     return marker;
   }
 
@@ -184,7 +184,7 @@ export class Accumulator {
   /** What is on its way fails with `error` too: answers that still come are ignored. */
   abandon(error: BarnabasError): void {
     this.abort(error);
-    for (const partition of this.#partitions()) partition.sender.abort(error);
+    for (const partition of this.#partitions()) partition.lane.abort(error);
   }
 
   /** Metadata has changed. */
@@ -196,7 +196,7 @@ export class Accumulator {
   idReady(): void {
     for (const partition of this.#partitions()) {
       partition.idReady();
-      this.#parts.dispatcher.ready(partition.sender, Number.POSITIVE_INFINITY);
+      this.#parts.dispatcher.ready(partition.lane, Number.POSITIVE_INFINITY);
     }
   }
 
@@ -253,7 +253,7 @@ export class Accumulator {
         return open;
       }
       partition.closeOpen();
-      this.#parts.dispatcher.ready(partition.sender, open.deadlineMs);
+      this.#parts.dispatcher.ready(partition.lane, open.deadlineMs);
       if (isSticky) topic.stickyBatchFull();
     }
   }
@@ -269,7 +269,7 @@ export class Accumulator {
     if (open.isExtended || !partition.mayExtend) return false;
     open.isDue = true;
     open.extend();
-    this.#parts.dispatcher.ready(partition.sender, open.deadlineMs);
+    this.#parts.dispatcher.ready(partition.lane, open.deadlineMs);
     return open.tryAppend(record, source, resolve);
   }
 
@@ -277,7 +277,7 @@ export class Accumulator {
   #placeAlone(partition: ProducerPartition, batch: ProducerBatch, condition: WireCondition): void {
     batch.condition = condition;
     partition.closeOpen();
-    this.#parts.dispatcher.ready(partition.sender, batch.deadlineMs);
+    this.#parts.dispatcher.ready(partition.lane, batch.deadlineMs);
   }
 
   /** Opens a batch with this record. */
@@ -349,7 +349,7 @@ export class Accumulator {
     const { open } = partition;
     if (open === undefined) return;
     open.isDue = true;
-    this.#parts.dispatcher.ready(partition.sender, open.deadlineMs);
+    this.#parts.dispatcher.ready(partition.lane, open.deadlineMs);
   }
 
   #split(batch: ProducerBatch, halves: readonly ProducerBatch[]): void {

@@ -48,7 +48,8 @@ const OF_SOME_RECORDS: ReadonlySet<ErrorName> = new Set([...OF_SIZE, 'INVALID_RE
 const APPENDED_SOMEWHERE: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
 
 export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements BatchFeed<B> {
-  readonly sender: PartitionSender<B>;
+  /** Its sender. Programs know it by this name. */
+  readonly lane: PartitionSender<B>;
   /** The batch that takes records now. */
   open: B | undefined;
   readonly #parts: ProducerPartitionParts<B>;
@@ -63,12 +64,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     this.#parts = parts;
     this.#sequences = ids === undefined ? undefined : new PartitionSequences(ids);
     const maxBatches = ids === undefined ? Number.POSITIVE_INFINITY : MAX_IN_FLIGHT_WITH_IDEMPOTENCE;
-    this.sender = new PartitionSender(topic, partition, this, maxBatches);
-  }
-
-  /** @deprecated Use `sender`. */
-  get lane(): PartitionSender<B> {
-    return this.sender;
+    this.lane = new PartitionSender(topic, partition, this, maxBatches);
   }
 
   get partition(): number {
@@ -105,12 +101,12 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
    */
   get mayExtend(): boolean {
     if (this.#sequences === undefined || this.#isSizeRefused) return false;
-    return this.#full.length > 0 || this.sender.isFull;
+    return this.#full.length > 0 || this.lane.isFull;
   }
 
   /** There may be a producer id now. */
   idReady(): void {
-    this.#sequences?.idReady(this.sender.resend);
+    this.#sequences?.idReady(this.lane.resend);
   }
 
   /** Settles everything that has not been sent. */

@@ -98,7 +98,7 @@ export class CallerQueues {
         ? sticky.choose(queues.hasOpenBatch)
         : (asked ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
       const queue = queues.byPartition.get(partition) ?? this.#newQueue(queues, topic.name, partition);
-      outcomes.lastRefusal ??= () => lastRefusalOf(queue.sender);
+      outcomes.lastRefusal ??= () => lastRefusalOf(queue.lane);
       const { open } = queue;
       if (open === undefined) {
         const batch = this.#newBatch(queue, sticky, rules);
@@ -113,7 +113,7 @@ export class CallerQueues {
         return;
       }
       queue.closeOpen();
-      this.#parts.dispatcher.ready(queue.sender, open.deadlineMs);
+      this.#parts.dispatcher.ready(queue.lane, open.deadlineMs);
       if (isSticky) sticky.batchFull();
     }
   }
@@ -142,7 +142,7 @@ export class CallerQueues {
       onSettled: (batch, outcome) => {
         queue.lastBatchBytes = Math.min(batchSize, batch.sizeInBytes);
         const { errorName } = outcome instanceof BarnabasError ? outcome : {};
-        const isHeldUp = errorName === 'NOT_ENOUGH_REPLICAS' && isBehindOthers(queue.sender, batch);
+        const isHeldUp = errorName === 'NOT_ENOUGH_REPLICAS' && isBehindOthers(queue.lane, batch);
         this.#isStuck ||= errorName === 'REQUEST_TIMED_OUT' || isHeldUp;
         this.#ended(batch);
       },
@@ -204,7 +204,7 @@ export class CallerQueues {
       onReady: () => {
         for (const queue of this.#queues()) {
           queue.idReady();
-          dispatcher.ready(queue.sender, Number.POSITIVE_INFINITY);
+          dispatcher.ready(queue.lane, Number.POSITIVE_INFINITY);
         }
       },
       onFailed: (error: BarnabasError) => {
@@ -219,5 +219,5 @@ export function makeDue(queue: ProducerPartition<RecordBatch>, dispatcher: Produ
   const { open } = queue;
   if (open === undefined) return;
   open.isDue = true;
-  dispatcher.ready(queue.sender, open.deadlineMs);
+  dispatcher.ready(queue.lane, open.deadlineMs);
 }
