@@ -47,6 +47,7 @@ const HELD_TURNS = 16;
 /**
  * After so many small records without an answer a loop is asked to let the event loop turn. Else it fills buffer.memory before
  * anything is sent, and keeps it full: the promises of all those records then cost more than sending them does.
+ * It counts for each partition that has had records, or the batches of many partitions would be small.
  */
 const BURST_RECORDS = 1024;
 const SMALL_VALUE_BYTES = 512;
@@ -127,9 +128,7 @@ export class Accumulator {
     else if (this.#waiting.isMemoryAwaited || !this.#place(topic, source, record, resolve, condition)) {
       this.#waiting.waitForMemory({ source, record, resolve, condition });
     }
-    if (this.#doesWait && (record.value?.length ?? 0) < SMALL_VALUE_BYTES && ++this.#burst === BURST_RECORDS) {
-      this.#pause = this.#parts.router.environment.timers.after(0, () => this.#endBurst());
-    }
+    if (this.#doesWait && (record.value?.length ?? 0) < SMALL_VALUE_BYTES) this.#addToBurst();
   }
 
   transactionBegins(): void {
@@ -376,6 +375,11 @@ export class Accumulator {
     resolve(Promise.reject(error));
     this.#parts.onRefused(source, error);
     spend(flushTokens);
+  }
+
+  #addToBurst(): void {
+    if (++this.#burst < BURST_RECORDS * Math.max(1, this.#written.size)) return;
+    this.#pause ??= this.#parts.router.environment.timers.after(0, () => this.#endBurst());
   }
 
   #endBurst(): void {

@@ -324,6 +324,16 @@ describe('back-pressure', () => {
       expect(values()).toHaveLength(1 + 3 * 1_024);
     });
 
+    test('pauses after a thousand records for each partition', async () => {
+      const producer = start({ batchSize: 1_000_000 }, { topics: { t: 3 } });
+      await harness.run(
+        Promise.all([0, 1, 2].map((partition) => producer.send({ topic: 't', value: 'v', partition }))),
+      );
+      await producer.drained();
+      expect(sendWhileWritable(producer)).toHaveLength(3 * 1_024);
+      await harness.run(producer.flush());
+    });
+
     test('does not pause in a program that never waits for drained', async () => {
       const producer = start();
       await harness.run(producer.send({ topic: 't', value: 'first' }));

@@ -191,7 +191,7 @@ export class Producer {
 
   /**
    * False: buffer.memory is full. Stop sending and wait for `drained`, or records wait up to max.block.ms and then fail.
-   * Once `drained` has been called, it is also false for a moment after a thousand small records, so that they get sent.
+   * Once `drained` has been called, it is also false for a moment after a burst of small records, so that they get sent.
    */
   get writable(): boolean {
     return this.#accumulator.isWritable;
