@@ -63,6 +63,15 @@ test('new logs are spread evenly, also those made at once, and found again where
   await again.close();
 });
 
+test('logs that are deleted or opened again do not count against their directory', async () => {
+  const logs = await open('/a', '/b');
+  for (const partition of [0, 1, 2, 3, 1, 1]) await write(logs, partition, 'x');
+  await logs.deleteLog(TOPIC_ID, 1);
+  await write(logs, 4, 'x');
+  expect(await directoriesOf(logs)).toEqual({ 0: 'a', 2: 'a', 3: 'b', 4: 'b' });
+  await logs.close();
+});
+
 test('a cordoned directory gets no new logs, and keeps those that it has', async () => {
   const logs = await open('/a', '/b');
   for (const partition of [0, 1]) await write(logs, partition, 'x');

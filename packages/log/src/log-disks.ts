@@ -66,6 +66,8 @@ class LogDisks implements LogManager {
   readonly #changing = new Map<string, Promise<void>>();
   /** Directories that were chosen for logs which are not here yet. */
   readonly #chosen = new Map<string, StoredLogManager>();
+  /** Logs of each directory. Each heartbeat asks for the emptiest once for every log that is not open yet. */
+  readonly #counts = new Map<StoredLogManager, number>();
 
   constructor(
     private readonly disks: readonly StoredLogManager[],
@@ -75,13 +77,14 @@ class LogDisks implements LogManager {
     private readonly options: Pick<LogManagerOptions, 'logger' | 'isCordoned'>,
   ) {
     this.directory = disks.map(({ directory }) => directory).join(',');
+    for (const home of homes.values()) this.#count(home, 1);
     this.#moves = new LogMoves({
       logger: options.logger,
       homeOf: (log) => (this.#leaving.has(idOf(log)) ? undefined : this.homes.get(idOf(log))),
       handOver: async ({ log, from, to }, step) => {
         const id = idOf(log);
         if (this.#leaving.has(id) || this.homes.get(id) !== from) throw new Error('the log was deleted meanwhile');
-        const done = step().then(() => void this.homes.set(id, to));
+        const done = step().then(() => this.#setHome(id, to));
         this.#changing.set(
           id,
           done.catch(() => undefined),
@@ -96,7 +99,7 @@ class LogDisks implements LogManager {
     const changing = this.#changing.get(id);
     if (changing !== undefined) return changing.then(() => this.openLog(partition, config, options));
     const home = this.homes.get(id) ?? this.#chosen.get(id) ?? this.#emptiest();
-    this.homes.set(id, home);
+    this.#setHome(id, home);
     this.#chosen.delete(id);
     this.#leaving.delete(id);
     return home.openLog(partition, config, options);
@@ -121,7 +124,7 @@ class LogDisks implements LogManager {
     // What is put aside is given back where it is.
     if (options.keepMs === undefined) this.#leaving.add(id);
     await this.homes.get(id)?.deleteLog(topicId, partition, options);
-    if (this.#leaving.delete(id)) this.homes.delete(id);
+    if (this.#leaving.delete(id)) this.#setHome(id, undefined);
   }
 
   async storedLogs(): Promise<readonly StoredLog[]> {
@@ -170,13 +173,22 @@ class LogDisks implements LogManager {
     for (const outcome of closed) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
+  #setHome(id: string, home: StoredLogManager | undefined): void {
+    this.#count(this.homes.get(id), -1);
+    this.#count(home, 1);
+    if (home === undefined) this.homes.delete(id);
+    else this.homes.set(id, home);
+  }
+
+  #count(home: StoredLogManager | undefined, change: number): void {
+    if (home !== undefined) this.#counts.set(home, (this.#counts.get(home) ?? 0) + change);
+  }
+
   /** Each log counts from when it is first opened, so that many made at once are spread. */
   #emptiest(): StoredLogManager {
-    const counts = new Map(this.disks.map((disk) => [disk, 0]));
-    for (const home of this.homes.values()) counts.set(home, (counts.get(home) ?? 0) + 1);
     const open = this.disks.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
     return (open.length > 0 ? open : this.disks).reduce((best, disk) =>
-      (counts.get(disk) ?? 0) < (counts.get(best) ?? 0) ? disk : best,
+      (this.#counts.get(disk) ?? 0) < (this.#counts.get(best) ?? 0) ? disk : best,
     );
   }
 }
