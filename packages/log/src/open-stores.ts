@@ -44,7 +44,9 @@ interface OpenStore {
 export class OpenStores {
   /** The longest unused first. */
   readonly #open = new Map<string, OpenStore>();
-  readonly #waiting: Deferred<void>[] = [];
+  #change: Deferred<void> | undefined;
+  /** None was unused at the last look, nor released since. Thousands may wait for room, and each change wakes them all. */
+  #areAllInUse = false;
   #idleTimer: Timer | undefined;
 
   constructor(private readonly options: OpenStoresOptions) {}
@@ -112,13 +114,18 @@ export class OpenStores {
       this.#open.delete(open.location);
       this.#open.set(open.location, open);
     }
-    if (open.users === 0) this.#notify();
+    if (open.users === 0) {
+      this.#areAllInUse = false;
+      this.#notify();
+    }
     this.#armIdleTimer();
   }
 
-  async #makeRoom(): Promise<void> {
-    const idle = [...this.#open.values()].find((open) => open.users === 0 && open.closed === undefined);
-    await (idle === undefined ? this.#changed() : this.#close(idle));
+  #makeRoom(): Promise<void> {
+    if (this.#areAllInUse) return this.#changed();
+    for (const open of this.#open.values()) if (open.users === 0 && open.closed === undefined) return this.#close(open);
+    this.#areAllInUse = true;
+    return this.#changed();
   }
 
   #close(open: OpenStore): Promise<void> {
@@ -138,13 +145,13 @@ export class OpenStores {
 
   /** Resolves when a database became unused or was closed. */
   #changed(): Promise<void> {
-    const waiter = deferred<void>();
-    this.#waiting.push(waiter);
-    return waiter.promise;
+    this.#change ??= deferred();
+    return this.#change.promise;
   }
 
   #notify(): void {
-    for (const waiter of this.#waiting.splice(0)) waiter.resolve();
+    this.#change?.resolve();
+    this.#change = undefined;
   }
 
   /** Half of what is left of the budget, so that the first stores get a full buffer and every store gets some. */
