@@ -2,6 +2,7 @@
  * The records of one caller on their way to leaders, with one level of acks: a queue of batches for each partition.
  * A batch that waits for its leader goes on taking records.
  *
+ * A caller keeps its queues while anything is unsettled in them: records in other queues could overtake those.
  * With acks ALL batches carry a producer id and sequences, so that retries write nothing twice. Queues outlive their
  * caller's records: the next caller goes on with the id (see record-queues.ts).
  */
@@ -41,6 +42,14 @@ const MIN_BUFFER_BYTES = 512;
 
 class RecordQueue extends ProducerPartition<RecordBatch> {
   lastBatchBytes = 0;
+  /** The leader has refused this batch for want of replicas, while it held an earlier one. */
+  heldUp: { readonly batch: RecordBatch; readonly error: BarnabasError } | undefined;
+
+  /** Nothing can be sent before the earlier batch comes back: until then new records get the same answer at once. */
+  get refusal(): BarnabasError | undefined {
+    if (this.heldUp !== undefined && !isBehindOthers(this.lane, this.heldUp.batch)) this.heldUp = undefined;
+    return this.heldUp?.error;
+  }
 }
 
 class TopicQueues {
@@ -66,7 +75,7 @@ export class CallerQueues {
     return this.#queueCount;
   }
 
-  /** A batch has been given up that may still be on its way, or holds others up: what comes next must not wait behind it. */
+  /** A batch has been given up that may still be on its way: the next caller must not wait behind it. */
   get isStuck(): boolean {
     return this.#isStuck;
   }
@@ -79,8 +88,8 @@ export class CallerQueues {
   }
 
   /**
-   * Takes the record. Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP for one that fits into no batch. `asked` is the
-   * partition that its client names.
+   * Takes the record. Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP for one that fits into no batch, and
+   * NOT_ENOUGH_REPLICAS while its partition is held up. `asked` is the partition that its client names.
    */
   append(
     topic: TopicMetadata,
@@ -99,7 +108,12 @@ export class CallerQueues {
         : (asked ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
       const queue = queues.byPartition.get(partition) ?? this.#newQueue(queues, topic.name, partition);
       outcomes.lastRefusal ??= () => lastRefusalOf(queue.lane);
-      const { open } = queue;
+      const { open, refusal } = queue;
+      if (refusal !== undefined) {
+        // The next record without a key tries another partition.
+        if (isSticky) sticky.wrote(this.#parts.settings.batchSize);
+        throw refusal;
+      }
       if (open === undefined) {
         const batch = this.#newBatch(queue, sticky, rules);
         batch.tryAppend(record, outcomes, index);
@@ -141,12 +155,17 @@ export class CallerQueues {
       deadlineMs: createdMs + deliveryTimeoutMs,
       onSettled: (batch, outcome) => {
         queue.lastBatchBytes = Math.min(batchSize, batch.sizeInBytes);
-        const { errorName } = outcome instanceof BarnabasError ? outcome : {};
-        const isHeldUp = errorName === 'NOT_ENOUGH_REPLICAS' && isBehindOthers(queue.lane, batch);
-        this.#isStuck ||= errorName === 'REQUEST_TIMED_OUT' || isHeldUp;
+        if (outcome instanceof BarnabasError) this.#failed(queue, batch, outcome);
         this.#ended(batch);
       },
     });
+  }
+
+  #failed(queue: RecordQueue, batch: RecordBatch, error: BarnabasError): void {
+    this.#isStuck ||= error.errorName === 'REQUEST_TIMED_OUT';
+    if (error.errorName !== 'NOT_ENOUGH_REPLICAS' || batch.attempts === 0 || !isBehindOthers(queue.lane, batch)) return;
+    queue.heldUp = { batch, error };
+    queue.abort(error);
   }
 
   #queuesOf(topic: string): TopicQueues {

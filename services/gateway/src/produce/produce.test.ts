@@ -234,7 +234,7 @@ describe('records', () => {
     }
   });
 
-  test('are refused so too behind records that their leader holds, which hold up no others', async () => {
+  test('are refused so too behind records that their leader holds, until it has answered those', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold(1);
@@ -244,8 +244,40 @@ describe('records', () => {
     broker.refuse = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     for (let time = 0; time < 3; time++) expect(codes(await send(20_000))).toEqual([code('NOT_ENOUGH_REPLICAS')]);
     broker.refuse = undefined;
-    expect(codes(await send(20_000))).toEqual([0]);
+    const ofOther = request(recordsEntry('clicks', ['b'], { partition: 0 }));
+    expect(codes(await cluster.client('other').produce(ofOther))).toEqual([0]);
     broker.release();
+    while (codes(await send(20_000))[0] !== 0) await settled();
+    expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
+  });
+
+  test('keep their order in one partition when another one lacks replicas', async () => {
+    await twoBrokers();
+    const [lacking, sound] = [cluster.broker(1), cluster.broker(2)];
+    const inbox = new Inbox(cluster.log.produceStream());
+    const send = (partition: number, value: string) =>
+      inbox.stream.write({
+        correlationId: 1,
+        answerEarly: false,
+        request: request(recordsEntry('clicks', [value], { partition })),
+      });
+    // The gateway pauses before it sends `first` again.
+    sound.refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
+    send(1, 'first');
+    await eventually(() => sound.produceRequests >= 3);
+    lacking.hold(1);
+    send(0, 'held');
+    await eventually(() => lacking.produceRequests === 1);
+    lacking.refuse = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
+    send(0, 'refused');
+    await inbox.until(() => inbox.messages.length === 1);
+    sound.refuse = undefined;
+    send(1, 'second');
+    await inbox.until(() => inbox.messages.length === 3);
+    lacking.release();
+    inbox.stream.end();
+    await inbox.closed;
+    expect(sound.values('clicks', 1)).toEqual(['first', 'second']);
   });
 
   test('say at the end of the client’s time why they are not there', async () => {

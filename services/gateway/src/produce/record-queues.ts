@@ -121,7 +121,7 @@ class QueuePool {
 
   of(caller: Caller): CallerQueues {
     const known = this.#byCaller.get(caller);
-    if (known !== undefined && !known.isStuck) return known;
+    if (known !== undefined) return known;
     const idle = this.#idle.pop();
     if (idle !== undefined) this.#idlePartitions -= idle.size;
     const queues = idle ?? this.#make((done) => this.#release(done));
@@ -132,7 +132,7 @@ class QueuePool {
 
   #release(queues: CallerQueues): void {
     const caller = this.#callers.get(queues);
-    if (caller !== undefined && this.#byCaller.get(caller) === queues) this.#byCaller.delete(caller);
+    if (caller !== undefined) this.#byCaller.delete(caller);
     this.#callers.delete(queues);
     if (queues.isStuck) return;
     this.#idle.push(queues);
