@@ -2,15 +2,19 @@
 import { RejectRecord } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
+import { v1 } from '@barnabas/protocol';
+import { createConnector } from '@barnabas/rpc';
 import { Nodes, readAll, until } from '../support/nodes';
 
 let nodes: Nodes;
 let client: BarnabasClient;
+let bootstrap: string;
 
 beforeEach(async () => {
   nodes = new Nodes();
   const config = { 'share.coordinator.state.topic.num.partitions': 2, 'offsets.topic.num.partitions': 2 };
-  client = nodes.client(await nodes.start({ name: 'node', config }));
+  bootstrap = (await nodes.start({ name: 'node', config })).bootstrap ?? '';
+  client = nodes.client({ bootstrap });
 }, 120_000);
 afterEach(() => nodes?.close(), 120_000);
 
@@ -38,6 +42,28 @@ test('a handler accepts by returning and releases by throwing, and what it gives
   expect(dead.map(({ value }) => value).sort()).toEqual(['bad', 'down']);
   expect(await client.admin().shareGroups().list()).toEqual([{ groupId: 'payments', consumers: 0 }]);
   await client.admin().shareGroups().delete(['payments']);
+}, 120_000);
+
+test('a delivery counts when its consumer breaks off, and not when it closes', async () => {
+  await client.queue('jobs').send({ value: 'poison' });
+  const connector = createConnector();
+  const take = (leave: 'cancel' | 'end') =>
+    new Promise<number | undefined>((resolve) => {
+      const stream = connector.channel(bootstrap).client(v1.ShareServiceDefinition).shareConsume();
+      let count: number | undefined;
+      stream.handle({
+        onMessage: ({ response }) => {
+          if (response?.$case !== 'records') return;
+          count = response.records.records[0]?.deliveryCount;
+          stream[leave]();
+        },
+        onClose: () => resolve(count),
+      });
+      stream.write({ request: { $case: 'start', start: v1.ShareStart.create({ groupId: 'jobs', topics: ['jobs'] }) } });
+    });
+  const counts = [await take('cancel'), await take('end'), await take('cancel'), await take('end')];
+  connector.close();
+  expect(counts).toEqual([1, 2, 2, 3]);
 }, 120_000);
 
 test('a request gets the answer of its handler, and a delayed record comes by itself', async () => {

@@ -381,6 +381,18 @@ describe.each<[string, Connect]>([
       expect((await (await server.promise).closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
+    test('do not take a cancel for a half-close', async () => {
+      const server = deferred<Ear<v1.Record, v1.Record>>();
+      const { client } = await chatting((stream) => server.resolve(new Ear(stream, (said) => stream.write(said))));
+      const ear = new Ear(client.chat());
+      ear.stream.write(record('x'));
+      await ear.until(() => ear.messages.length === 1);
+      ear.stream.cancel();
+      const serverEar = await server.promise;
+      expect((await serverEar.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      expect(serverEar.events).toEqual(['message', 'close']);
+    });
+
     test('break off when the caller aborts its signal', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) => server.resolve(new Ear(stream)));

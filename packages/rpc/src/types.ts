@@ -71,7 +71,7 @@ export interface CallContext {
 /** What one end of a stream is told. Set before the first message by `handle`. */
 export interface StreamListener<In> {
   onMessage(message: In): void;
-  /** The other side has said all it will say. A server may still write. */
+  /** The other side has said all it will say, and has neither cancelled nor gone. A server may still write. */
   onEnd?(): void;
   /** `write` may be called again after it returned false. */
   onDrain?(): void;

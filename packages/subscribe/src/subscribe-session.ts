@@ -53,8 +53,8 @@ const PARTITION_BYTES = 1024 * 1024;
 /** For the coordinator to hear that a member leaves. */
 const LEAVE_MS = 5_000;
 /**
- * A client that cancels may look for a moment like one that closes: Node's HTTP/2 ends the sending side of a
- * stream before it resets it. Two timers, so that a process that stood still reads in between what came.
+ * Node's HTTP/2 half-closes a stream before it resets it. The transport tells that from a close by a ping, but a proxy
+ * answers pings itself. Two timers, so that a process that stood still reads in between what came.
  */
 const RESET_MAY_FOLLOW_MS = 50;
 const TURNS_UNTIL_LEAVING = 2;

@@ -102,12 +102,16 @@ export class ShareLink {
     this.#isClosed = true;
     this.#rejectAll(closed());
     this.#closed.resolve();
-    const stream = this.#stream;
-    if (stream === undefined) return;
+    if (this.#stream !== undefined) await this.#leave(this.#stream, timeoutMs);
+  }
+
+  /** In good order, so that what the consumer has got counts as no delivery. */
+  async #leave(stream: Stream, timeoutMs: number): Promise<void> {
     stream.end();
     // A coordinator that does not answer need not hold up its client.
-    await Promise.race([this.#ended, sleep(timers, timeoutMs)]);
-    stream.cancel();
+    const timer = this.router.environment.timers.after(timeoutMs, () => stream.cancel());
+    await this.#ended;
+    timer.cancel();
   }
 
   #ended: Promise<void> = Promise.resolve();
@@ -122,7 +126,7 @@ export class ShareLink {
         await this.#ensureTopics();
         this.#stream = await this.router.callAnyNode((channel, call) => this.#open(channel, call, ended));
         failures = 0;
-        if (this.#isClosed) this.#stream.cancel();
+        if (this.#isClosed) await this.#leave(this.#stream, options.requestTimeoutMs);
         this.#flush();
         const error = await ended.promise;
         if (error !== undefined && !error.retriable) throw error;

@@ -2,11 +2,11 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import type { ClientHttp2Session, IncomingHttpHeaders, Settings } from 'node:http2';
-import { Server } from 'node:net';
+import { connect as connectSocket, Server } from 'node:net';
 import { deferred } from '@barnabas/common';
 import type { RunningServer } from '../types.js';
 import { service } from '../role.js';
-import { TestDefinition } from '../test-kit/index.js';
+import { Ear, TestDefinition } from '../test-kit/index.js';
 import type { TestHandlers } from '../test-kit/index.js';
 import { v1 } from '@barnabas/protocol';
 import { serve } from './server.js';
@@ -99,6 +99,22 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     session.destroy();
     await expect(unanswered).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
     await expect(ping()).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
+  });
+
+  test('does not take a lost connection for a half-close', async () => {
+    await start({});
+    const heard = deferred<Ear<v1.Record, v1.Record>>();
+    onChat = (given) => heard.resolve(new Ear(given, (message) => given.write(message)));
+    session.destroy();
+    const socket = connectSocket(server.port, '127.0.0.1');
+    session = connect(`http://127.0.0.1:${server.port}`, { createConnection: () => socket }).on('error', () => {});
+    const open = call('Chat').on('error', () => {});
+    open.write(frame(Buffer.alloc(0)));
+    await once(open, 'data');
+    const ear = await heard.promise;
+    socket.end();
+    expect((await ear.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+    expect(ear.events).toEqual(['message', 'close']);
   });
 
   test('lets a sender go exactly one window ahead of a reader that does not read', async () => {

@@ -6,7 +6,8 @@
  *                                            window, and a server's default of 64 KiB halves uploads or worse
  *   call.stream                              a server cannot reset a stream whose peer does not read through
  *                                            the public API: its status would wait behind the data; nor can it
- *                                            ask whether a caller is still connected without ending the call
+ *                                            ask whether a caller is still connected without ending the call,
+ *                                            or tell a half-close from a call that is broken off
  *   call.stream.session                      names the connection of a call, so that its caller is made once
  *   http2Server.listen                       names `::`, which a machine without IPv6 refuses
  *   tcpConnect                              has no time-out: a server whose machine is gone would hold a channel
@@ -22,6 +23,7 @@ import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream, 
 import { constants } from 'node:http2';
 import { connect } from 'node:net';
 import type { ListenOptions, Socket, TcpSocketConnectOpts } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { PeerFacts } from '../admission.js';
 import { ConnectionLife } from './connection-life.js';
 import type { ConnectionAge, ServerLimits } from '../limits.js';
@@ -119,6 +121,21 @@ export function pingPeer(call: object): Promise<void> {
   }).finally(() => pings.delete(session));
   pings.set(session, ping);
   return ping;
+}
+
+/**
+ * Whether the end of a call's requests was a half-close. Node also ends them when their connection is lost, and its
+ * clients send a half-close just before they cancel: the reset has arrived by the answer to a ping that is sent now.
+ */
+export async function isHalfClosed(call: object): Promise<boolean> {
+  const stream = streamOf(call);
+  const earlier = stream.session && pings.get(stream.session);
+  // A connection that is ending in good order takes no pings.
+  await earlier?.catch(() => {});
+  if (!stream.closed) await pingPeer(call).catch(() => {});
+  // The answer overtakes a reset that is sent with it.
+  await nextTurn();
+  return !stream.closed && stream.session?.destroyed === false;
 }
 
 /** A channel option of our own: see `tcpConnect` above. */

@@ -11,7 +11,7 @@ import type { Route } from '../dispatch.js';
 import type { Limits } from '../limits.js';
 import { toWireStatus } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';
-import { pingPeer, resetStream } from './insides.js';
+import { isHalfClosed, pingPeer, resetStream } from './insides.js';
 
 type ServerCall = ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buffer, Buffer>;
 
@@ -50,6 +50,13 @@ export class GrpcServerStream extends GrpcStream {
     this.#failure ??= brokenOffHere();
     this.mute();
     resetStream(this.call, 'cancelled');
+  }
+
+  protected override onReadEnd(): void {
+    if (this.over || this.muted) return;
+    void isHalfClosed(this.call).then((isSo) => {
+      if (isSo) this.receiveEnd();
+    });
   }
 
   protected breakOff(error: BarnabasError): void {
