@@ -1,5 +1,6 @@
 /** Requests to Apache Kafka's brokers about share groups (KIP-932), from 4.1 on: see requests.ts. */
 import { KEYS } from '@barnabas/kafka/messages';
+import type { ShareBatch } from '@barnabas/kafka/messages';
 import { ERRORS } from '@barnabas/protocol';
 import { kafkaApi, plainApi } from './api.js';
 import type { KafkaApi } from './api.js';
@@ -53,21 +54,12 @@ export const SHARE_COORDINATOR: KafkaApi<KafkaSharePlace, { readonly errorCode: 
     ({ coordinators }) => coordinators[0] ?? { errorCode: ERRORS.COORDINATOR_NOT_AVAILABLE.code, nodeId: -1 },
   );
 
-/** Records of which the same is known. */
-export interface KafkaShareBatch {
-  readonly firstOffset: number;
-  readonly lastOffset: number;
-  /** 0: available, 2: acknowledged, 4: archived. */
-  readonly deliveryState: number;
-  readonly deliveryCount: number;
-}
-
 const NO_STATE = { errorCode: ERRORS.GROUP_ID_NOT_FOUND.code, startOffset: -1, stateBatches: [] };
 
 /** `leaderEpoch`: the one that the group knows. A later one would fence the partition's leader, an earlier is refused. */
 export const SHARE_STATE: KafkaApi<
   KafkaSharePlace & { readonly leaderEpoch: number },
-  { readonly errorCode: number; readonly startOffset: number; readonly stateBatches: readonly KafkaShareBatch[] }
+  { readonly errorCode: number; readonly startOffset: number; readonly stateBatches: readonly ShareBatch[] }
 > = kafkaApi(
   KEYS.readShareGroupState,
   0,

@@ -3,17 +3,15 @@
  * begins. What is done with behind that, and how often records were delivered, Kafka tells only those who may
  * CLUSTER_ACTION; without that right, these records are delivered again after a promotion.
  */
+import { withBatches } from '@barnabas/kafka/messages';
+import type { ShareBatch } from '@barnabas/kafka/messages';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { KafkaCluster } from './cluster.js';
 import { kafkaError } from './connection.js';
 import { GROUP_TYPES, SHARE_COORDINATOR, SHARE_STARTS, SHARE_STATE } from './share-requests.js';
-import type { KafkaShareBatch, KafkaShareStart } from './share-requests.js';
-
-const AVAILABLE = 0;
-/** Of a ShareGroupPage, as the API defines it. */
-const PAGE_RECORDS = 256;
+import type { KafkaShareStart } from './share-requests.js';
 
 export function shareService(cluster: KafkaCluster): ServiceRegistration {
   return service(v1.ShareServiceDefinition, {
@@ -72,23 +70,13 @@ async function partitionOf(cluster: KafkaCluster, groupId: string, start: KafkaS
 }
 
 /** Bits and deliveries by page, from Kafka's ranges of records. */
-export function pagesOf(batches: readonly KafkaShareBatch[]): v1.ShareGroupPage[] {
-  const pages = new Map<number, v1.ShareGroupPage>();
-  for (const { firstOffset, lastOffset, deliveryState, deliveryCount: deliveries } of batches) {
+export function pagesOf(batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
+  for (const { firstOffset, lastOffset } of batches) {
     if (firstOffset < 0 || lastOffset - firstOffset > MAX_BATCH_RECORDS) {
       throw new BarnabasError('CORRUPT_MESSAGE', `a share group has a batch from ${firstOffset} to ${lastOffset}`);
     }
-    for (let offset = firstOffset; offset <= lastOffset; offset++) {
-      const number = Math.floor(offset / PAGE_RECORDS);
-      const index = offset % PAGE_RECORDS;
-      const page = pages.get(number) ?? { page: number, finished: Buffer.alloc(PAGE_RECORDS / 8), tries: [] };
-      pages.set(number, page);
-      if (deliveryState !== AVAILABLE)
-        page.finished[index >> 3] = (page.finished[index >> 3] ?? 0) | (1 << (index & 7));
-      else if (deliveries > 0) page.tries.push({ index, deliveries, dueMs: 0, deadReason: '' });
-    }
   }
-  return [...pages.values()];
+  return withBatches([], batches);
 }
 
 /** Kafka has at most 10,000 records of a partition on their way (group.share.partition.max.record.locks). */

@@ -32,6 +32,13 @@ import {
   describeShareGroups,
   describeShareOffsets,
 } from './share-administration.js';
+import {
+  deleteShareState,
+  initializeShareState,
+  readShareState,
+  summarizeShareState,
+  writeShareState,
+} from './share-state-requests.js';
 import { describeStreamsGroups, updateTopologyDescription } from './streams-administration.js';
 import { getTelemetrySubscriptions, pushTelemetry } from './telemetry-requests.js';
 import { createToken, describeTokens, expireToken, renewToken } from './token-requests.js';
@@ -93,6 +100,11 @@ export const ADMINISTRATION: ReadonlyMap<number, Administration> = new Map([
   answered(KEYS.describeShareGroupOffsets, describeShareOffsets),
   answered(KEYS.alterShareGroupOffsets, alterShareOffsets),
   answered(KEYS.deleteShareGroupOffsets, deleteShareOffsets),
+  answered(KEYS.initializeShareGroupState, initializeShareState),
+  answered(KEYS.readShareGroupState, readShareState),
+  answered(KEYS.writeShareGroupState, writeShareState),
+  answered(KEYS.deleteShareGroupState, deleteShareState),
+  answered(KEYS.readShareGroupStateSummary, summarizeShareState),
   answered(KEYS.deleteGroups, deleteGroups),
   answered(KEYS.offsetDelete, deleteOffsets),
   answered(KEYS.describeAcls, describeAcls),

@@ -92,7 +92,7 @@ export async function topicsFound(
 
 /** FindCoordinator: from this version on it asks for several at once. */
 const WITH_SEVERAL = 4;
-const [GROUPS, TRANSACTIONS] = [0, 1];
+const [GROUPS, TRANSACTIONS, SHARE_STATE] = [0, 1, 2];
 
 export const findCoordinator: Answer<typeof KEYS.findCoordinator> = async (ports, asked) => {
   const keys = ports.version < WITH_SEVERAL ? [asked.key] : asked.coordinatorKeys;
@@ -109,8 +109,10 @@ export const findCoordinator: Answer<typeof KEYS.findCoordinator> = async (ports
 };
 
 async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: number, key: string): Promise<KafkaNode> {
+  // Each node passes on what is asked of it (share-state-requests.ts).
+  if (type === SHARE_STATE) return cluster.own;
   if (type !== GROUPS && type !== TRANSACTIONS) {
-    throw new BarnabasError('INVALID_REQUEST', 'the state of share groups is read and written by brokers alone');
+    throw new BarnabasError('INVALID_REQUEST', `there is no coordinator of type ${type}`);
   }
   // Gateways pass on what coordinators say.
   if (!cluster.hasBrokers) {

@@ -63,6 +63,16 @@ beforeEach(() => {
   forbidden = new Set();
 });
 
+test('the state of share groups is for those who may CLUSTER_ACTION', async () => {
+  forbidden = new Set(['CLUSTER_ACTION']);
+  const request = { groupId: 'jobs', topics: [{ topicId: 'QgCigXAeQ6CwUtSqFhh1Sg', partitions: [{ partition: 0 }] }] };
+  for (const key of [83, 84, 85, 86, 87] as const) {
+    const { results } = await ask(key, request);
+    expect(results[0]?.partitions[0]?.errorCode).toBe(v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
+  }
+  expect(heard).toEqual([]);
+});
+
 test('a quota is set by its path, and found by what it is of', async () => {
   answer = { results: [{}] };
   // In whatever order; null is the default of all.

@@ -10,6 +10,7 @@ import { Asker } from './asker.js';
 import { askAsGroups } from './groups.js';
 import { askOfLogs } from './logs.js';
 import { askAsProducers } from './producers.js';
+import { askOfShareState } from './share-state.js';
 
 /** Fields that are each cluster's own. */
 const OWN = /(Message|[tT]opicId|[mM]emberId|producerId|clusterId|\.port|\.leader|StartTimeMs|throttleTimeMs)$/;
@@ -22,6 +23,14 @@ const KNOWN: readonly (readonly [RegExp, string])[] = [
   [
     /^produce repeated:.*logAppendTimeMs$/,
     'Kafka tells the time of the records, though the topic has no time of append',
+  ],
+  [
+    /^(read|write)ShareGroupState (not begun|no partition|no topic):/,
+    'Kafka says only that it is not initialized; here none needs that',
+  ],
+  [
+    /^readShareGroupStateSummary .*(pages|deliveries):.*Count$/,
+    'it is counted here; Kafka keeps what was last said with a start offset',
   ],
   [/^unregisterController 77:/, 'controllers are not registered, so that none is left after it has left the quorum'],
 ];
@@ -51,7 +60,7 @@ export async function compareAnswers(step: (text: string) => void): Promise<read
 async function answersAt(address: string) {
   const asker = new Asker(address);
   try {
-    for (const part of [askOfLogs, askAsProducers, askAsGroups, askAsAdministrator]) await part(asker);
+    for (const part of [askOfLogs, askAsProducers, askAsGroups, askAsAdministrator, askOfShareState]) await part(asker);
     const fields = new Map([...asker.kept].flatMap(([title, answer]) => fieldsOf(`${title}:`, answer)));
     return { count: asker.kept.size, fields };
   } finally {

@@ -1,0 +1,64 @@
+/** A share group's progress in a partition: Kafka has it as ranges of offsets, ShareService as pages of 256 records. */
+import type { v1 } from '@barnabas/protocol';
+
+/** Records of which the same is known. */
+export interface ShareBatch {
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+  /** 0: available; else it is done with. */
+  readonly deliveryState: number;
+  readonly deliveryCount: number;
+}
+
+export const AVAILABLE = 0;
+const [ACKNOWLEDGED, ARCHIVED] = [2, 4];
+const PAGE_RECORDS = 256;
+
+/** How often a record that is done with was delivered is not kept: it is told as acknowledged at its first delivery. */
+export function batchesOf(pages: readonly v1.ShareGroupPage[]): ShareBatch[] {
+  const batches: ShareBatch[] = [];
+  const add = (offset: number, deliveryState: number, deliveryCount: number): void => {
+    const last = batches.at(-1);
+    const isAlike = last?.deliveryState === deliveryState && last.deliveryCount === deliveryCount;
+    if (isAlike && last.lastOffset === offset - 1) batches[batches.length - 1] = { ...last, lastOffset: offset };
+    else batches.push({ firstOffset: offset, lastOffset: offset, deliveryState, deliveryCount });
+  };
+  for (const { page, finished, tries } of pages) {
+    const tried = new Map(tries.map((one) => [one.index, one]));
+    for (let index = 0; index < PAGE_RECORDS; index++) {
+      const [offset, one] = [page * PAGE_RECORDS + index, tried.get(index)];
+      if (isSet(finished, index)) add(offset, ACKNOWLEDGED, 1);
+      else if (one !== undefined) add(offset, one.deadReason === '' ? AVAILABLE : ARCHIVED, one.deliveries);
+    }
+  }
+  return batches;
+}
+
+/**
+ * As in Kafka a record only goes forward: what is done with stays so, and no count of deliveries falls. Takes time for
+ * each offset: the caller limits them.
+ */
+export function withBatches(known: readonly v1.ShareGroupPage[], batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
+  const opened = ({ finished, tries }: Pick<v1.ShareGroupPage, 'finished' | 'tries'>) => ({
+    finished: Buffer.concat([finished], PAGE_RECORDS / 8),
+    tries: new Map(tries.map((one) => [one.index, one])),
+  });
+  const pages = new Map(known.map((one) => [one.page, opened(one)]));
+  for (const { firstOffset, lastOffset, deliveryState, deliveryCount: deliveries } of batches) {
+    for (let offset = firstOffset; offset <= lastOffset; offset++) {
+      const [number, index] = [Math.floor(offset / PAGE_RECORDS), offset % PAGE_RECORDS];
+      const page = pages.get(number) ?? opened({ finished: Buffer.alloc(0), tries: [] });
+      pages.set(number, page);
+      const tried = page.tries.get(index);
+      if (deliveryState !== AVAILABLE) {
+        page.finished[index >> 3] = (page.finished[index >> 3] ?? 0) | (1 << (index & 7));
+        page.tries.delete(index);
+      } else if (!isSet(page.finished, index) && deliveries > (tried?.deliveries ?? 0)) {
+        page.tries.set(index, { index, deliveries, dueMs: 0, deadReason: tried?.deadReason ?? '' });
+      }
+    }
+  }
+  return [...pages].map(([page, { finished, tries }]) => ({ page, finished, tries: [...tries.values()] }));
+}
+
+const isSet = (bits: Uint8Array, index: number): boolean => (((bits[index >> 3] ?? 0) >> (index & 7)) & 1) === 1;
