@@ -28,6 +28,7 @@ const MODULES = 'node_modules/hyparquet';
 module.exports = {
   testMatch: ['<rootDir>/{packages,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
   transform: { '^.+\\.ts$': compile('typescript'), [`${MODULES}.+\\.js$`]: compile('ecmascript') },
+  testEnvironment: '<rootDir>/scripts/jest-environment.cjs',
   setupFiles: ['<rootDir>/scripts/jest-quiet.cjs'],
   transformIgnorePatterns: [`/(?!${MODULES})node_modules/`],
   moduleNameMapper,
