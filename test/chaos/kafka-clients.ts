@@ -172,6 +172,8 @@ export class KafkaGroupReader implements Reader {
         await consumer.subscribe({ topic, fromBeginning: true });
         isThere = true;
       } catch {
+        // kafkajs keeps a connection whose first request has timed out, and cannot use it.
+        await consumer.disconnect().catch(() => undefined);
         await pause(PAUSE_AFTER_ERROR_MS);
       }
     }

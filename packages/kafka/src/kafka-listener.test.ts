@@ -23,6 +23,12 @@ let users: Map<string, number | undefined>;
 const clients: Client[] = [];
 
 async function listen(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1', port: 0 }): Promise<void> {
+  const serve = await listenEarly(access, at);
+  serve();
+}
+
+/** Returns what lets it serve. */
+async function listenEarly(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1', port: 0 }): Promise<() => void> {
   time = new VirtualTime();
   warnings = [];
   users = new Map([['ann', undefined]]);
@@ -51,10 +57,11 @@ async function listen(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1'
   });
   await listener.listen();
   const localServer = new LocalServer({ secure: (services) => services }, [], environment);
-  listener.serve({
-    localServer,
-    metadata: { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 },
-  });
+  return () =>
+    listener.serve({
+      localServer,
+      metadata: { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 },
+    });
 }
 
 afterEach(() => {
@@ -119,6 +126,24 @@ async function pass(ms: number): Promise<void> {
   await new Promise(setImmediate);
   time.advance(ms);
 }
+
+test('a client waits a moment for a node that starts, and is turned away where that takes longer', async () => {
+  const serve = await listenEarly();
+  const askEarly = async () => {
+    const answer = new Client().ask({ ...API.apiVersions, version: 0 });
+    while (time.nextDeadline() === undefined) await new Promise(setImmediate);
+    return { answer };
+  };
+  const first = await askEarly();
+  await pass(2_000);
+  expect(await first.answer).toBe('closed');
+  const second = await askEarly();
+  await pass(1_000);
+  serve();
+  await pass(2_000);
+  const answer = await second.answer;
+  expect(answer === 'closed' || answer.int16()).toBe(0);
+});
 
 test('a handshake names the mechanisms, and no login goes without it', async () => {
   await listen();

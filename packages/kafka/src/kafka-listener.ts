@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
@@ -46,6 +47,11 @@ const LEAST_REQUEST_BYTES = 8;
 /** A client that has not logged in sends nothing larger, and is not waited for any longer. */
 const FIRST_REQUEST_BYTES = 64 * 1024;
 const LOGIN_MS = 30_000;
+/**
+ * A connection waits so long for a node that starts; then its client is to try again, or another node. kafkajs takes a
+ * connection whose first request has timed out for a sound one, and fails with it for good.
+ */
+const EARLY_MS = 2_000;
 /** Kafka's connections.max.idle.ms. */
 const IDLE_MS = 600_000;
 /** Connections are looked through this often for credentials that have ended. */
@@ -66,7 +72,7 @@ export class KafkaListener {
   #connections = 0;
   #services: KafkaServices | undefined;
   /** Connections that have come before the node serves. */
-  readonly #early: { readonly socket: Socket; readonly peer: PeerFacts }[] = [];
+  readonly #early = new Map<Socket, { readonly peer: PeerFacts; readonly limit: Timer }>();
   #port = 0;
   #review: Timer | undefined;
 
@@ -81,7 +87,7 @@ export class KafkaListener {
       maxConnections: access.maxConnections,
       logger,
       onConnection: (socket, peer) => {
-        if (this.#services === undefined) this.#early.push({ socket, peer });
+        if (this.#services === undefined) this.#hold(socket, peer);
         else this.#serve(socket, peer, this.#services);
       },
     });
@@ -91,7 +97,7 @@ export class KafkaListener {
     return this.#port;
   }
 
-  /** Rejects with INVALID_CONFIG where the port cannot be had. Clients that connect wait until `serve` is called. */
+  /** Rejects with INVALID_CONFIG where the port cannot be had. Clients that connect wait a moment for `serve`. */
   async listen(): Promise<void> {
     const { environment, access, listener, advertised } = this.options;
     const { logger } = environment;
@@ -113,12 +119,27 @@ export class KafkaListener {
 
   serve(services: KafkaServices): void {
     this.#services = services;
-    for (const { socket, peer } of this.#early.splice(0)) if (!socket.destroyed) this.#serve(socket, peer, services);
+    for (const [socket, { peer, limit }] of this.#early) {
+      limit.cancel();
+      if (!socket.destroyed) this.#serve(socket, peer, services);
+    }
+    this.#early.clear();
   }
 
   close(): void {
     this.#review?.cancel();
+    for (const { limit } of this.#early.values()) limit.cancel();
     this.#server.close();
+  }
+
+  #hold(socket: Socket, peer: PeerFacts): void {
+    const limit = this.options.environment.timers.after(EARLY_MS, () => {
+      this.#early.delete(socket);
+      // After a reset kafkajs goes to its next address, after a close to the same. TLS sockets cannot send one.
+      if (socket.destroyed || socket instanceof TLSSocket) socket.destroy();
+      else socket.resetAndDestroy();
+    });
+    this.#early.set(socket, { peer, limit });
   }
 
   /** Where this client reaches the node. Behind "every interface" it is where it has come in. */
