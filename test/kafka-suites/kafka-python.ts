@@ -38,6 +38,12 @@ export const kafkaPython: Suite = {
       reason: 'expects advertised.listeners in the configuration file, as in that of the Kafka which the suite starts',
     },
     {
+      tests: ['test/integration/test_admin_integration.py::test_delete_records'],
+      reason: 'expects one poll to return all partitions, as from a single broker; the others come with the next polls',
+      message: /^assert [1-9]\d* == \(+600 /,
+      isRare: true,
+    },
+    {
       tests: ['test_end_to_end', 'test_idempotent_producer_max_in_flight'].map((name) => `${PRODUCER}::${name}*`),
       reason:
         'the client forgets a subscription if its first metadata arrives just then, and asks for the topic after 5 min',
