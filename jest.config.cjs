@@ -1,5 +1,5 @@
 // Sources are mapped straight to TypeScript, so tests never run a stale build.
-// Only test/cluster, test/crash, test/interop and the simulator's scenarios start built programs.
+// Only test/integration, test/faults/crash, test/compatibility/interop and the simulator's scenarios start built programs.
 const fs = require('node:fs');
 const os = require('node:os');
 const path = require('node:path');

@@ -1,7 +1,5 @@
-// `npm test`: everything but what takes minutes, which `npm run test:long` runs.
+// `npm test`: unit tests, and the main paths on a real cluster.
 const config = require('./jest.config.cjs');
+const { INTEGRATION, LONG } = require('./scripts/jest-tiers.cjs');
 
-module.exports = {
-  ...config,
-  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/test/interop/', 'scenario\\.test\\.ts$'],
-};
+module.exports = { ...config, testPathIgnorePatterns: ['/node_modules/', ...INTEGRATION, ...LONG] };

@@ -1,7 +1,7 @@
 // Renders k8s/manifests from k8s/chart, so that there is one source. `--check` lints the chart,
-// compares the manifests, renders the variants of test/k8s/variants.mjs, and validates all against Kubernetes' own schemas.
+// compares the manifests, renders the variants of test/integration/k8s/variants.mjs, and validates all against Kubernetes' own schemas.
 //
-// Alert rules are tried by promtool (test/monitoring).
+// Alert rules are tried by promtool (test/integration/monitoring).
 //
 // Helm is taken from the path, or built from its Go module; the schemas come in a Python package.
 // Where neither Helm nor Go (or no Python) is there, that part is left out, and says so.
@@ -11,7 +11,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseAllDocuments } from 'yaml';
-import { readObjects, refused, variants } from '../test/k8s/variants.mjs';
+import { readObjects, refused, variants } from '../test/integration/k8s/variants.mjs';
 
 const HELM = 'helm.sh/helm/v3/cmd/helm@v3.22.0';
 const VALIDATOR = 'kubernetes-validate==1.37.0';
@@ -116,7 +116,7 @@ for (const [name, { values = [], more = [], holds }] of check ? Object.entries(v
   try {
     holds(readObjects(result.stdout, parseAllDocuments));
   } catch (error) {
-    fail(`the chart does not hold for ${name} (test/k8s/variants.mjs): ${error.stack}`);
+    fail(`the chart does not hold for ${name} (test/integration/k8s/variants.mjs): ${error.stack}`);
   }
   rendered.push(keepOwn(`variant-${name}.yaml`, result.stdout));
 }
@@ -127,16 +127,16 @@ const stale = [];
 for (const [file, mode] of Object.entries(shapes)) {
   const result = template('barnabas', '--set', `mode=${mode}`);
   if (result.status !== 0) fail(result.stderr);
-  const text = `# Rendered from k8s/chart by npm run k8s (mode=${mode}, namespace barnabas); change it there.\n${result.stdout}`;
+  const text = `# Rendered from k8s/chart by node scripts/k8s.mjs (mode=${mode}, namespace barnabas); change it there.\n${result.stdout}`;
   const target = path.join(root, 'k8s', 'manifests', file);
   if (!check) fs.writeFileSync(target, text);
   else if (!fs.existsSync(target) || fs.readFileSync(target, 'utf8') !== text) stale.push(file);
 }
 if (stale.length > 0)
-  fail(`k8s/manifests/${stale.join(', ')} not in step with the chart: run npm run k8s and commit the result`);
+  fail(`k8s/manifests/${stale.join(', ')} not in step with the chart: run node scripts/k8s.mjs and commit the result`);
 
 if (check && works('promtool', '--version')) {
-  const result = run('promtool', ['test', 'rules', 'test/monitoring/alerts.test.yaml']);
+  const result = run('promtool', ['test', 'rules', 'test/integration/monitoring/alerts.test.yaml']);
   if (result.status !== 0) fail(result.stdout + result.stderr);
 } else if (check) {
   console.log('left out: no promtool to try the alert rules with');

@@ -1,4 +1,4 @@
-// `npm run kerberos`: logs in to a node with tickets of a real Kerberos. Installs what that takes the first time: Debian's
+// `npm run suite -- kerberos`: logs in to a node with tickets of a real Kerberos. Installs what that takes the first time: Debian's
 // packages, as root, and the npm package `kerberos`, which is compiled here, into .cache/kerberos.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -33,4 +33,4 @@ if (!fs.existsSync(path.join(cache, 'node_modules', 'kerberos', 'build', 'Releas
   const args = ['install', '--prefix', cache, '--no-audit', '--no-fund', `kerberos@${VERSION}`];
   if (run('npm', args, { npm_config_build_from_source: 'true', ...headers }) !== 0) process.exit(1);
 }
-process.exit(run(process.execPath, [path.join(root, 'node_modules/jest/bin/jest.js'), 'test/security/kerberos']));
+process.exit(run(process.execPath, [path.join(root, 'node_modules/jest/bin/jest.js'), 'test/compatibility/kerberos']));

@@ -1,4 +1,4 @@
-// `npm run packages`: installs Barnabas outside the clone as its users do, and uses it there: from the file that
+// `npm run suite -- packages`: installs Barnabas outside the clone as its users do, and uses it there: from the file that
 // `npm pack` makes and from the clone's git URL, with each supported Node, and for Python and Go; and the client alone.
 // `-- --short` takes the file and the running Node only. What a git URL brings is the last commit.
 import { execFileSync, spawn } from 'node:child_process';

@@ -1,6 +1,6 @@
-// `npm run snippets`: the commands and programs of README.md and examples/*/README.md run as they stand, against the
+// `npm run suite -- snippets`: the commands and programs of README.md and examples/*/README.md run as they stand, against the
 // node that README.md starts, on the ports that they name. For that it has a network of its own (Linux namespaces).
-// docs/operations.md is run by test/cluster, installing outside the clone by `npm run packages`.
+// docs/operations.md is run by test/integration, installing outside the clone by `npm run suite -- packages`.
 //
 // The blocks of docs/client-typescript.md are parts of programs: they are compiled. `-- PAGE ...` takes some pages;
 // README.md is always run, since it starts the node.
@@ -25,11 +25,11 @@ const INSTALLS = /^pip install /;
 /** What is run elsewhere, or needs what may not be installed. */
 const LEFT_OUT = [
   [/^npm test/, 'npm test runs the tests'],
-  [/^(clone=|mkdir \.\.\/shop|npm install "git|npx --no|ls node_modules)/, 'npm run packages runs it'],
-  [/^cd examples\/clients\/typescript|^node examples\/clients\/typescript/, 'npm run interop runs it'],
-  [/mvn |cargo |ruby|cmake |^build\/|worker|exactly[-_]once/, 'npm run interop runs it'],
-  [/BARNABAS_(CA|LOGIN|TOKEN)|localhost:7600/, 'npm run interop runs it with TLS'],
-  [/grpcurl|^ {2}127|group\.sh/, 'npm run interop runs group.sh'],
+  [/^(clone=|mkdir \.\.\/shop|npm install "git|npx --no|ls node_modules)/, 'npm run suite -- packages runs it'],
+  [/^cd examples\/clients\/typescript|^node examples\/clients\/typescript/, 'npm run suite -- interop runs it'],
+  [/mvn |cargo |ruby|cmake |^build\/|worker|exactly[-_]once/, 'npm run suite -- interop runs it'],
+  [/BARNABAS_(CA|LOGIN|TOKEN)|localhost:7600/, 'npm run suite -- interop runs it with TLS'],
+  [/grpcurl|^ {2}127|group\.sh/, 'npm run suite -- interop runs group.sh'],
 ];
 /** Programs that go on until they are interrupted. */
 const GOES_ON = /^npm start|(consume|group)\.(js|py)|go run \.\/group/;

@@ -1,4 +1,4 @@
-# Rendered from k8s/chart by npm run k8s (mode=cluster, namespace barnabas); change it there.
+# Rendered from k8s/chart by node scripts/k8s.mjs (mode=cluster, namespace barnabas); change it there.
 ---
 # Source: barnabas/templates/broker.yaml
 apiVersion: policy/v1

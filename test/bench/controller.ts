@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import fs from 'node:fs/promises';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { Controllers } from '../quorum/controllers.js';
+import { Controllers } from '../faults/quorum/controllers.js';
 import { median, timed } from './measure.js';
 import type { SnapshotFigures } from './metadata-snapshot.js';
 

@@ -9,7 +9,7 @@ import { performance } from 'node:perf_hooks';
 import { BarnabasClient } from '@barnabas/client';
 import { KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter } from '@barnabas/protocol';
-import { Asker, toWrite } from '../kafka-programs/answers/asker.js';
+import { Asker, toWrite } from '../compatibility/kafka-programs/answers/asker.js';
 import { freeRange } from '../support/ports.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, median, noise } from './measure.js';

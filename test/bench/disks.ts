@@ -10,7 +10,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { Latencies } from '../chaos/latencies.js';
+import { Latencies } from '../faults/chaos/latencies.js';
 
 const APPEND_BYTES = 64 * 1024;
 const FILE_SYSTEM_BYTES = 2 * 1024 ** 3;

@@ -10,7 +10,7 @@ import { createConnector } from '@barnabas/rpc';
 import fs from 'node:fs';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { ChaosCluster } from '../chaos/cluster.js';
+import { ChaosCluster } from '../faults/chaos/cluster.js';
 import { median } from './measure.js';
 import { Workload } from './workload.js';
 

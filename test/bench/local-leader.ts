@@ -13,7 +13,7 @@ import { levelStoreFactory } from '@barnabas/store';
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Controllers } from '../quorum/controllers.js';
+import { Controllers } from '../faults/quorum/controllers.js';
 
 const HERE = 1;
 

@@ -9,7 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ChaosCluster } from '../chaos/cluster.js';
+import { ChaosCluster } from '../faults/chaos/cluster.js';
 import { cpuSeconds, residentBytes } from './measure.js';
 import { Workload } from './workload.js';
 import type { Flow } from './workload.js';

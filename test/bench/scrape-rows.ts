@@ -1,5 +1,5 @@
 /** How long a scrape of a node's metrics takes that has a thousand partitions, with records, and a group behind in all. */
-import { Latencies } from '../chaos/latencies.js';
+import { Latencies } from '../faults/chaos/latencies.js';
 import { Subject } from './barnabas.js';
 import { atMost } from './rows.js';
 import type { Bench } from './rows.js';

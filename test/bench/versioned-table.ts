@@ -3,7 +3,7 @@
  * only if its key is at the expected version. As Debian's package comes: each commit is synced.
  */
 import { Pool } from 'pg';
-import { PostgresServer } from '../connectors/postgres-server.js';
+import { PostgresServer } from '../faults/connectors/postgres-server.js';
 import { timed } from './measure.js';
 
 /** PostgreSQL takes 100. */

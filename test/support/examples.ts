@@ -166,13 +166,13 @@ export function whyNot(language: Language): string | undefined {
 
 /**
  * Why the language is left out here and now; undefined if it is not. Those that are slow to build are, unless they are
- * built already or `npm run interop` asks for them.
+ * built already or `npm run suite -- interop` asks for them.
  */
 export function leftOut(language: Language): string | undefined {
   const problem = whyNot(language);
   if (problem !== undefined || process.env['INTEROP_LANGUAGES'] === 'all') return problem;
   if (!SLOW_TO_BUILD.includes(language) || isBuilt(language)) return undefined;
-  return 'it takes long to build the first time: npm run interop';
+  return 'it takes long to build the first time: npm run suite -- interop';
 }
 
 /** Whether it was built before, of the same sources. */

@@ -21,7 +21,7 @@ export const helpOf = (
   command: string,
   own: string,
   faults: Readonly<Record<string, string>>,
-): string => `npm run ${command} -- [options]
+): string => `npm run suite -- ${command} [options]
 
   --minutes N           how long faults go on (default 5)
   --seed S              the plan of faults (default 1)

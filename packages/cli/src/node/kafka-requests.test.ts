@@ -1,6 +1,6 @@
 /**
  * Each version of each request that ApiVersions names is answered as Kafka's client reads it: requests, and the forms of
- * their answers, are made by that client (test/kafka-programs/java/MakeRequests.java).
+ * their answers, are made by that client (test/compatibility/kafka-programs/java/MakeRequests.java).
  */
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
  * Transforms and the JSON converter beside Apache Kafka Connect's: kafka-vectors.json has cases with what Kafka 4.4.0 made
- * of them (test/connect/oracle, class demo.Transforms).
+ * of them (test/compatibility/connect/oracle, class demo.Transforms).
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * Batches built by Apache Kafka's Java client (vectors/java-client.vec, made by test/interop/vectors):
+ * Batches built by Apache Kafka's Java client (vectors/java-client.vec, made by test/compatibility/interop/vectors):
  * read as Java reads them, and built again, without compression, to the same bytes.
  */
 import { createHash } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** Unary group calls through a gateway, over fake brokers. What a real coordinator does with them: test/cluster/subscribe.test.ts. */
+/** Unary group calls through a gateway, over fake brokers. What a real coordinator does with them: test/integration/subscribe.test.ts. */
 import { CONSUMER_OFFSETS_TOPIC, errorNameOf, errorToProto, BarnabasError, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';

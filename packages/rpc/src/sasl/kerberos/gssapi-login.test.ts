@@ -1,4 +1,4 @@
-/** Logins by GSSAPI, of a client whose tickets are made here as a KDC makes them. With a real one: test/security/kerberos. */
+/** Logins by GSSAPI, of a client whose tickets are made here as a KDC makes them. With a real one: test/compatibility/kerberos. */
 import type { SaslMechanism } from '../connection-login.js';
 import { KerberosAcceptor } from './acceptor.js';
 import { DerFields, readOne, TAG, write, writeInteger, writeSequence } from './der.js';

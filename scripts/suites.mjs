@@ -1,0 +1,56 @@
+// The table of long test suites and benchmarks, which `npm run suite` lists and runs.
+// An entry is a description and the arguments for `node`. Each program's header documents its options.
+
+const program = (file) => [`test/dist/${file}.js`];
+const jest = (...args) => ['node_modules/jest/bin/jest.js', ...args];
+
+export const suites = {
+  Integration: {
+    integration: ['Jest tests that start real nodes', jest('--config', 'jest.integration.config.cjs')],
+    snippets: ['the commands in the README and the examples', ['scripts/snippets.mjs']],
+    packages: ['the packages, installed outside the clone', ['scripts/packages.mjs']],
+    data: ['100 MB of real text, written and read back', program('integration/data/main')],
+    console: ['the web console in Chromium', program('integration/console/main')],
+    'k8s:server': ['the chart against a Kubernetes API server', program('integration/k8s/main')],
+    'k8s:operator': ['the operator against a Kubernetes API server', program('integration/k8s/operator')],
+    pods: ["the chart's pods as local processes", program('integration/pods/main')],
+  },
+  Faults: {
+    sim: ['whole clusters in virtual time', ['packages/sim/dist/main.js']],
+    'injected-bugs': ['the simulator detects each injected bug', jest('scenario.test')],
+    crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
+    quorum: ['controllers while their leader is killed', program('faults/quorum/main')],
+    chaos: ['a cluster under process, network and disk faults', program('faults/chaos/main')],
+    restarts: ['a rolling restart of all nodes under load', program('faults/chaos/restarts')],
+    'exactly-once': ['a transactional pipeline under faults', program('faults/exactly-once/main')],
+    groups: ['consumer groups under faults', program('faults/groups/main')],
+    rolling: ["a rolling restart of a group's members", program('faults/groups/rolling')],
+    queues: ['share groups while workers and brokers are killed', program('faults/queues/main')],
+    streams: ['a streams application while instances are killed', program('faults/streams/main')],
+    connect: ['Connect while workers are killed', program('faults/connect/main')],
+    connectors: ['the bundled connectors against real servers, under faults', program('faults/connectors/main')],
+    mirrors: ['failover to a mirror cluster, and failback', program('faults/mirrors/main')],
+    security: ['securing a running cluster and renewing its certificates', program('faults/security/main')],
+    alerts: ['each alert fires, and its runbook resolves it', program('faults/alerts/main')],
+  },
+  Compatibility: {
+    interop: ['example clients in every installed language', ['scripts/interop.mjs']],
+    'kafka-programs': ["Apache Kafka's tools and Java clients", program('compatibility/kafka-programs/main')],
+    'kafka-suites': ['the test suites of Kafka client libraries', program('compatibility/kafka-suites/main')],
+    'from-kafka': ['migrating a cluster from Apache Kafka', program('compatibility/from-kafka/main')],
+    schemas: ["the schema registry with Confluent's serializers", program('compatibility/schemas/main')],
+    sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],
+    'streams:oracle': ['streams results compared with Kafka Streams', program('compatibility/streams/main')],
+    kerberos: ['authentication with tickets from MIT Kerberos', ['scripts/kerberos.mjs']],
+    upgrade: ['a rolling upgrade from an earlier release', program('compatibility/upgrade/main')],
+  },
+  Benchmarks: {
+    bench: ['throughput and latency, compared with the limits of the machine', program('bench/main')],
+    'bench:kafka': ['Barnabas compared with Apache Kafka', program('bench/kafka/main')],
+    'bench:queues': ['share groups compared with RabbitMQ', program('bench/queues/main')],
+    'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
+    failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],
+    disks: ['sync rate of file systems', program('bench/disks')],
+    'queues:waiting': ['coordinator load time with many delayed records', program('faults/queues/waiting')],
+  },
+};

@@ -1,0 +1,15 @@
+/**
+ * Writes what a Connect worker answers to the walk of rest-calls.ts, for kafka-answers.json:
+ *   node test/dist/compatibility/connect/record.js http://127.0.0.1:8083 > test/compatibility/connect/kafka-answers.json
+ */
+import { CALLS, walk } from './rest-calls.js';
+
+async function main([base = 'http://127.0.0.1:8083']: readonly string[]): Promise<void> {
+  const answers = await walk(base);
+  const lines = answers.map((answer, at) =>
+    JSON.stringify({ call: `${CALLS[at]?.method} ${CALLS[at]?.path}`, ...answer }),
+  );
+  process.stdout.write(`[\n${lines.join(',\n')}\n]\n`);
+}
+
+void main(process.argv.slice(2));

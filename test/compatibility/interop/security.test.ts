@@ -1,0 +1,242 @@
+/**
+ * The clients of examples/clients against a node that is secured as docs/security.md says: over TLS, by a password,
+ * SCRAM, a token and a certificate. All name the user ann, whom the page's rules let read. What is not installed is
+ * left out, and said so.
+ */
+import { execFile } from 'node:child_process';
+import { generateKeyPairSync, sign } from 'node:crypto';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { example, LANGUAGES, leftOut, needs } from '../../support/examples';
+import type { Language, Program } from '../../support/examples';
+import { GroupMember } from '../../support/group-member';
+import { NodeProcess, program, repository } from '../../support/node-process';
+import { freePorts } from '../../support/ports';
+
+const run = promisify(execFile);
+/** Minutes, for languages that fetch and build what they depend on. */
+const FIRST_BUILD_MS = 900_000;
+const PASSWORD = 'ann, "=secret" é';
+/** Those whose example logs in by SCRAM; the others are given a token of theirs. */
+const WITH_SCRAM = ['python', 'go', 'java'] as const;
+
+const present = LANGUAGES.filter((language) => leftOut(language) === undefined);
+const withScram = WITH_SCRAM.filter((language) => present.includes(language));
+
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-secured-'));
+const fileOf = (...names: string[]) => path.join(directory, ...names);
+const page = fs.readFileSync(path.join(repository, 'docs', 'security.md'), 'utf8');
+
+/** The blocks of the page in this language, in order. */
+const blocks = (language: string): string[] =>
+  [...page.matchAll(new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``, 'g'))].map(([, text = '']) => text);
+
+let node: NodeProcess;
+/** Where passwords and tokens are asked for, and where certificates are. */
+let address: string;
+let certificateAddress: string;
+
+/** As a person who follows the page, in its folder. */
+async function shell(line: string): Promise<string> {
+  const environment = { PATH: `${fileOf('bin')}:${process.env['PATH'] ?? ''}`, HOME: directory };
+  const options = { cwd: directory, env: { ...environment, BARNABAS_PROFILE: './admin.properties' } };
+  return (await run('bash', ['-c', line], options)).stdout;
+}
+
+/** A token for ann, and the keys that it is checked by. */
+function makeToken(): string {
+  const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  fs.writeFileSync(
+    fileOf('jwks.json'),
+    JSON.stringify({ keys: [{ ...publicKey.export({ format: 'jwk' }), kid: '1' }] }),
+  );
+  const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
+  const claims = { sub: 'ann', exp: Math.floor(Date.now() / 1000) + 3_600 };
+  const text = `${encode({ alg: 'RS256', kid: '1' })}.${encode(claims)}`;
+  return `${text}.${sign('sha256', Buffer.from(text), privateKey).toString('base64url')}`;
+}
+
+const token = makeToken();
+const BY_CA = { BARNABAS_CA: fileOf('certs', 'ca.pem') };
+const BY_PASSWORD = { ...BY_CA, BARNABAS_LOGIN: `ann:${PASSWORD}` };
+const secured = (one: Program, security: Readonly<Record<string, string>>): Program => ({
+  ...one,
+  environment: { ...one.environment, ...security },
+});
+
+beforeAll(async () => {
+  fs.mkdirSync(fileOf('bin'));
+  fs.writeFileSync(fileOf('bin', 'barnabas'), `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`, {
+    mode: 0o755,
+  });
+  fs.writeFileSync(fileOf('node.yaml'), (blocks('yaml')[0] ?? '').replaceAll('certs/', fileOf('certs/')));
+  fs.writeFileSync(fileOf('password.txt'), `${PASSWORD}\n`);
+  await shell('barnabas certs dev --client ann');
+  const [port = 0] = await freePorts(1);
+  certificateAddress = `127.0.0.1:${port}`;
+  const set = {
+    // What the page has, at free ports, and beside it tokens, and a listener for certificates.
+    'gateway.listeners': `CLIENT://127.0.0.1:0,CERTIFICATE://${certificateAddress}`,
+    listeners: 'CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0',
+    'controller.listeners': 'CONTROLLER://127.0.0.1:0',
+    'http.port': '0',
+    'listener.security.protocol.map': 'CLIENT:SASL_SSL,CERTIFICATE:SSL,INTERNAL:SSL,CONTROLLER:SSL',
+    'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512,OAUTHBEARER',
+    'sasl.oauthbearer.jwks.endpoint.url': fileOf('jwks.json'),
+    'listener.name.certificate.ssl.client.auth': 'required',
+    'ssl.principal.mapping.rules': 'RULE:^CN=(.*)$/$1/',
+  };
+  node = new NodeProcess({
+    args: [
+      ...['start', '--json', '--stop-with-stdin', '--log-level', 'error', '--config', fileOf('node.yaml')],
+      ...['--data-dir', fileOf('data'), ...Object.entries(set).flatMap(([key, value]) => ['--set', `${key}=${value}`])],
+    ],
+  });
+  address = (await node.ready).bootstrap;
+  fs.writeFileSync(fileOf('admin.properties'), (blocks('properties')[0] ?? '').replace('127.0.0.1:7600', address));
+  for (const line of blocks('sh').join('').split('\n')) {
+    if (/^barnabas (topics create|users set|acls add)/.test(line)) await shell(line);
+  }
+  await shell('echo hello | barnabas produce clicks');
+}, 240_000);
+
+afterAll(async () => {
+  await node?.stop();
+  fs.rmSync(directory, { recursive: true, force: true });
+});
+
+/** Joins a group, and leaves when it has read the record. */
+async function readsAs(what: string, one: Program, bootstrap: string): Promise<void> {
+  let hasRead: (value: string) => void = () => {};
+  const value = new Promise<string>((resolve) => (hasRead = resolve));
+  const member = new GroupMember({
+    program: one,
+    bootstrap: [bootstrap],
+    group: `billing-${what}`,
+    topic: 'clicks',
+    listener: {
+      onJoined() {},
+      onAssigned() {},
+      onGone() {},
+      onRecord: (_partition, _offset, text) => hasRead(text),
+      onNonsense: (line) => hasRead(line),
+    },
+  });
+  const early = member.exited.then(({ code }) => `it has ended with ${code}`);
+  const found = await Promise.race([value, early]);
+  member.signal('SIGTERM');
+  expect([found, await member.exited]).toEqual(['hello', { code: 0, signal: null }]);
+}
+
+const loggedIn = async (language: Language): Promise<string> => {
+  const source = withScram.find((one) => one === language) ?? withScram[0];
+  if (source === undefined) throw new Error('no language logs in by SCRAM here');
+  const { command, args, environment } = await example(source, 'scram');
+  const line = [command, ...args, address, 'ann'].map((word) => `'${word}'`).join(' ');
+  const env = { ...process.env, ...environment, ...BY_CA };
+  return (await run('bash', ['-c', `${line} < '${fileOf('password.txt')}'`], { env })).stdout.trim();
+};
+
+for (const language of LANGUAGES.filter((one) => !present.includes(one))) {
+  it.skip(`${language}: ${leftOut(language)}`, () => {});
+}
+
+describe.each(present)('%s', (language) => {
+  let group: Program;
+  beforeAll(async () => {
+    group = await example(language, 'group');
+  }, FIRST_BUILD_MS);
+
+  it('reads with a password', () => readsAs(`${language}-plain`, secured(group, BY_PASSWORD), address), 60_000);
+
+  (withScram.length > 0 ? it : it.skip)(
+    'reads after a login by SCRAM',
+    async () => {
+      const BARNABAS_TOKEN = await loggedIn(language);
+      expect(BARNABAS_TOKEN).toMatch(/^scram\./);
+      await readsAs(`${language}-scram`, secured(group, { ...BY_CA, BARNABAS_TOKEN }), address);
+    },
+    FIRST_BUILD_MS,
+  );
+
+  it(
+    'reads with a token of OAuth',
+    () => readsAs(`${language}-oauth`, secured(group, { ...BY_CA, BARNABAS_TOKEN: token }), address),
+    60_000,
+  );
+
+  it('reads with a certificate', () => {
+    const security = { ...BY_CA, BARNABAS_CERTIFICATE: fileOf('certs', 'ann.pem') };
+    return readsAs(`${language}-certificate`, secured(group, security), certificateAddress);
+  }, 180_000);
+
+  it.each([
+    ['a wrong password', { ...BY_CA, BARNABAS_LOGIN: 'ann:guess' }, 'the credentials are not valid: check user'],
+    ['no password', BY_CA, 'this listener asks for credentials'],
+  ])(
+    'is told of %s, and ends',
+    async (_, security, text) => {
+      const { command, args, environment } = secured(group, security);
+      const env = { ...process.env, ...environment };
+      const ended = run(command, [...args, address, 'billing-refused', 'clicks'], { env, timeout: 60_000 });
+      await expect(ended).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining(text) as string });
+    },
+    90_000,
+  );
+});
+
+const itIf = (language: Language) => (present.includes(language) ? it : it.skip);
+
+itIf('python')(
+  'the lines of Python on the page connect',
+  async () => {
+    const { command } = await example('python', 'quickstart');
+    const lines = [
+      `import base64, grpc`,
+      `from barnabas.v1 import metadata_service_pb2 as metadata, metadata_service_pb2_grpc`,
+      `password = open("password.txt", "rb").readline().strip()`,
+      (blocks('python')[0] ?? '').replace('localhost:7600', address),
+      `stub = metadata_service_pb2_grpc.MetadataServiceStub(channel)`,
+      `print([topic.name for topic in stub.GetMetadata(metadata.GetMetadataRequest()).topics])`,
+    ];
+    const { stdout } = await run(command, ['-c', lines.join('\n')], { cwd: directory });
+    expect(stdout).toContain("'clicks'");
+  },
+  60_000,
+);
+
+for (const language of ['python', 'go', 'ruby', 'cpp'] as const) {
+  itIf(language)(
+    `the quickstart of ${language} writes and reads with a password`,
+    async () => {
+      const { command, args, environment } = secured(await example(language, 'quickstart'), BY_PASSWORD);
+      const env = { ...process.env, ...environment };
+      const { stdout } = await run(command, [...args, address, 'clicks'], { env });
+      expect(stdout).toMatch(/ hello 9$/m);
+    },
+    60_000,
+  );
+}
+
+describe('openssl', () => {
+  const problem = needs('openssl', 'openssl', 'version');
+  const itWith = problem === undefined ? it : it.skip;
+  const connect = (version: string) =>
+    run('bash', [
+      '-c',
+      `openssl s_client -connect ${address} -servername localhost -verify_hostname localhost -verify_return_error ` +
+        `-CAfile '${fileOf('certs', 'ca.pem')}' -alpn h2 -${version} </dev/null 2>&1`,
+    ]);
+
+  itWith.each(['tls1_2', 'tls1_3'])(`trusts the node over %s`, async (version) => {
+    const { stdout } = await connect(version);
+    expect(stdout).toContain('Verify return code: 0 (ok)');
+    expect(stdout).toContain('ALPN protocol: h2');
+  });
+
+  itWith('gets no connection over TLS 1.1', async () => {
+    await expect(connect('tls1_1')).rejects.toMatchObject({ code: 1 });
+  });
+});

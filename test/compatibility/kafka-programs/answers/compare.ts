@@ -1,0 +1,88 @@
+/**
+ * The same single requests go to a broker of Apache Kafka and to one of Barnabas, and each field of the answers is compared.
+ * What differs must stand in the list, with the reason why no client minds.
+ */
+import { installPeers } from '../../../bench/kafka/peers.js';
+import { KafkaServer } from '../../../bench/kafka/servers.js';
+import { freePorts, Nodes } from '../../../support/nodes.js';
+import { askAsAdministrator } from './administration.js';
+import { Asker } from './asker.js';
+import { askAsGroups } from './groups.js';
+import { askOfLogs } from './logs.js';
+import { askAsProducers } from './producers.js';
+import { askOfShareState } from './share-state.js';
+
+/** Fields that are each cluster's own. */
+const OWN = /(Message|[tT]opicId|[mM]emberId|producerId|clusterId|\.port|\.leader|StartTimeMs|throttleTimeMs)$/;
+
+/** By a request's name and title, and the field. */
+const KNOWN: readonly (readonly [RegExp, string])[] = [
+  [/^fetch .*abortedTransactions/, 'null and an empty list say the same'],
+  [/^fetch \d+ diverged:.*(Offset|highWatermark)$/, 'the client reads nothing of an answer with a diverging epoch'],
+  [/^produce .*(logStartOffset|recordErrors.*)$/, 'a refused batch has one error for all its records'],
+  [
+    /^produce repeated:.*logAppendTimeMs$/,
+    'Kafka tells the time of the records, though the topic has no time of append',
+  ],
+  [
+    /^(read|write)ShareGroupState (not begun|no partition|no topic):/,
+    'Kafka says only that it is not initialized; here none needs that',
+  ],
+  [
+    /^readShareGroupStateSummary .*(pages|deliveries):.*Count$/,
+    'it is counted here; Kafka keeps what was last said with a start offset',
+  ],
+  [/^unregisterController 77:/, 'controllers are not registered, so that none is left after it has left the quorum'],
+];
+
+export async function compareAnswers(step: (text: string) => void): Promise<readonly string[]> {
+  installPeers();
+  const nodes = new Nodes();
+  const kafka = new KafkaServer(nodes.root);
+  try {
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    await nodes.start({ name: 'node', config: { 'kafka.listener': address, 'group.initial.rebalance.delay.ms': 0 } });
+    await kafka.launch();
+    await kafka.serving();
+    const [theirs, ours] = await Promise.all([answersAt(kafka.bootstrap), answersAt(address)]);
+    const differing = [...new Set([...theirs.fields.keys(), ...ours.fields.keys()])].filter(
+      (field) => !OWN.test(field) && theirs.fields.get(field) !== ours.fields.get(field),
+    );
+    step(`answers: ${theirs.count} answers with ${theirs.fields.size} fields are compared`);
+    const unknown = differing.filter((field) => !KNOWN.some(([pattern]) => pattern.test(field)));
+    return unknown.map((field) => `${field} is ${theirs.fields.get(field)} in Kafka, ${ours.fields.get(field)} here`);
+  } finally {
+    await kafka.stop();
+    await nodes.close();
+  }
+}
+
+async function answersAt(address: string) {
+  const asker = new Asker(address);
+  try {
+    for (const part of [askOfLogs, askAsProducers, askAsGroups, askAsAdministrator, askOfShareState]) await part(asker);
+    const fields = new Map([...asker.kept].flatMap(([title, answer]) => fieldsOf(`${title}:`, answer)));
+    return { count: asker.kept.size, fields };
+  } finally {
+    asker.close();
+  }
+}
+
+/** A batch's offset and length. */
+const BEFORE_BATCH = 12;
+
+/** Each value by its path; of records, the offsets of their whole batches. */
+function fieldsOf(path: string, value: unknown): (readonly [string, string])[] {
+  if (Buffer.isBuffer(value)) {
+    const offsets: number[] = [];
+    // Kafka cuts the last batch at the limit, and clients drop it.
+    for (let at = 0; at + BEFORE_BATCH <= value.length; ) {
+      const end = at + BEFORE_BATCH + value.readInt32BE(at + 8);
+      if (end <= value.length) offsets.push(Number(value.readBigInt64BE(at)));
+      at = end;
+    }
+    return [[path, `batches at ${offsets.join()}`]];
+  }
+  if (typeof value !== 'object' || value === null) return [[path, String(value)]];
+  return Object.entries(value).flatMap(([name, inner]) => fieldsOf(`${path}.${name}`, inner));
+}

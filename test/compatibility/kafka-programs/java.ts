@@ -1,0 +1,104 @@
+/** Kafka's programs, from Maven, and those of java/: installed and compiled once, under .cache/. Needs Java 17 and Maven. */
+import { execFileSync, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+
+const source = path.join(repository, 'test/compatibility/kafka-programs/java');
+const cache = path.join(repository, '.cache/kafka-programs');
+const [jars, classes] = [path.join(cache, 'jars'), path.join(cache, 'classes')];
+const OWN = `${path.join(jars, '*')}:${classes}`;
+const optionsWith = (classPath: string): readonly string[] => [
+  ...['-Xmx512m', `-Dlog4j2.configurationFile=${path.join(source, 'log4j2.properties')}`],
+  // Many short programs share few processors with the brokers: Java's second compiler would take most of them.
+  ...['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'],
+  ...['-cp', classPath],
+];
+
+/** What the pom.xml in the folder names, once. */
+function fetchJars(from: string, to: string): void {
+  if (fs.existsSync(to)) return;
+  const copied = `${to}.new`;
+  const args = ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${copied}`, '-DincludeScope=runtime'];
+  execFileSync('mvn', args, { cwd: from, stdio: 'inherit' });
+  fs.renameSync(copied, to);
+}
+
+/** The class path of a program whose libraries are of another version: a folder below java/ has its pom.xml. Blocks. */
+export function classPathOf(name: string): string {
+  const to = path.join(cache, name);
+  fetchJars(path.join(source, name), to);
+  return path.join(to, '*');
+}
+
+export function installPrograms(): void {
+  fetchJars(source, jars);
+  const files = fs.readdirSync(source).filter((name) => name.endsWith('.java'));
+  execFileSync('javac', ['-cp', path.join(jars, '*'), '-d', classes, ...files], { cwd: source, stdio: 'inherit' });
+}
+
+const running = new Set<ChildProcess>();
+process.on('exit', () => {
+  for (const child of running) child.kill('SIGKILL');
+});
+
+/** A program that goes on until it is ended; its log is a file. */
+export class JavaProgram {
+  readonly #child: ChildProcess;
+  /** What it has printed. */
+  readonly lines: string[] = [];
+  /** Its exit code, once all that it has printed is in `lines`; null after a signal. */
+  readonly ended: Promise<number | null>;
+  /** Of a line that is not whole. */
+  #rest = '';
+  #news: () => void = () => undefined;
+
+  constructor(main: string, args: readonly string[], logFile: string, classPath = OWN) {
+    const log = fs.openSync(logFile, 'a');
+    this.#child = spawn('java', [...optionsWith(classPath), main, ...args], { stdio: ['ignore', 'pipe', log] });
+    fs.closeSync(log);
+    running.add(this.#child);
+    this.ended = new Promise((resolve) => this.#child.once('close', resolve));
+    this.#child.once('exit', () => {
+      running.delete(this.#child);
+      this.#news();
+    });
+    this.#child.stdout?.on('data', (data: Buffer) => {
+      const lines = `${this.#rest}${data.toString()}`.split('\n');
+      this.#rest = lines.pop() ?? '';
+      this.lines.push(...lines);
+      this.#news();
+    });
+  }
+
+  /** Resolves when it prints such a line; rejects when it ends before. */
+  async says(wanted: string | RegExp): Promise<void> {
+    const isWanted = (line: string) => (typeof wanted === 'string' ? line === wanted : wanted.test(line));
+    while (!this.lines.some(isWanted)) {
+      if (!running.has(this.#child)) throw new Error(`the program has ended before it said ${String(wanted)}`);
+      await new Promise<void>((resolve) => (this.#news = resolve));
+    }
+  }
+
+  async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    if (!running.has(this.#child)) return;
+    const exited = once(this.#child, 'exit');
+    this.#child.kill(signal);
+    await exited;
+  }
+}
+
+/** A tool that ends by itself. */
+export async function runTool(main: string, ...args: readonly string[]): Promise<{ code: number; out: string }> {
+  const child = spawn('java', ['-Dlevel=error', ...optionsWith(OWN), main, ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  running.add(child);
+  let out = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (data: Buffer) => (out += data.toString()));
+  const [code] = (await once(child, 'close')) as [number | null];
+  running.delete(child);
+  return { code: code ?? -1, out };
+}

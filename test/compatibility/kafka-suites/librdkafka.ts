@@ -1,0 +1,118 @@
+/**
+ * The tests of librdkafka that need brokers. The package of its makers for Node carries them with the sources, which are built
+ * here. Needs a compiler for C++, make, and the headers of OpenSSL and zlib.
+ */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+import { runProgram } from './programs.js';
+import type { Outcome, Suite } from './suite.js';
+
+const PACKAGE = '@confluentinc/kafka-javascript@1.11.1';
+const folder = path.join(repository, '.cache/kafka-suites/librdkafka');
+const tests = path.join(folder, 'tests');
+const program = path.join(tests, 'test-runner');
+const LIBRARIES = ['src', 'src-cpp'].map((name) => path.join(folder, name)).join(':');
+/** Of a test that does not end by itself. */
+const LIMIT_MS = 600_000;
+const AT_ONCE = 2;
+
+function install(): void {
+  if (fs.existsSync(program)) return;
+  fs.rmSync(folder, { recursive: true, force: true });
+  fs.mkdirSync(folder, { recursive: true });
+  const run = (name: string, ...args: readonly string[]) =>
+    execFileSync(name, args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] });
+  run('npm', 'pack', PACKAGE, '--loglevel=error');
+  const [archive = ''] = fs.readdirSync(folder);
+  run('tar', '-xzf', archive, '--strip-components', '3', 'package/deps/librdkafka');
+  run('./configure', '--disable-gssapi', '--disable-curl', '--disable-zstd');
+  run('make', '-j2', 'libs');
+  run('make', '-j2', '-C', 'tests', 'test-runner');
+}
+
+/** By their numbers: `0001`. Those that need no brokers, or a person, are left out. */
+function numbersOfTests(): readonly string[] {
+  const list = fs.readFileSync(path.join(tests, 'test.c'), 'utf8');
+  const found = [...list.matchAll(/^ +_TEST\((\d+)_\w+,\s*([^,)]+)/gm)];
+  const chosen = found.filter(([, , flags = '']) => !/TEST_F_(LOCAL|MANUAL)/.test(flags));
+  return [...new Set(chosen.map(([, number = '']) => number))];
+}
+
+const RESULTS: Readonly<Record<string, Outcome['result']>> = { PASSED: 'passed', SKIPPED: 'skipped' };
+
+/** Those of the same number that need no brokers. */
+const IS_FILTERED = /negative test flags/;
+
+/** From the summary that the program prints. */
+function outcomesOf(number: string, text: string): readonly Outcome[] {
+  // Without its colours.
+  const lines = text.replaceAll(/\u001B\[[\d;]*m/g, '').split('\n');
+  const found = lines.flatMap((line) => /^\| (\d+_\w+) +\| +(\w+) \| +[\d.]+s +\| ?(.*)$/.exec(line) ?? []);
+  const rows = Array.from({ length: found.length / 4 }, (_, at) => found.slice(at * 4, at * 4 + 4));
+  if (rows.length === 0)
+    return [{ test: number, result: 'failed', message: `did not end: ${lines.slice(-5).join(' ')}` }];
+  return rows
+    .filter(([, , , message = '']) => !IS_FILTERED.test(message))
+    .map(([, test = '', state = '', message = '']) => {
+      // Some call scripts of Apache Kafka, which are not here.
+      return { test, result: message.includes('KAFKA_PATH') ? 'skipped' : (RESULTS[state] ?? 'failed'), message };
+    });
+}
+
+export const librdkafka: Suite = {
+  install,
+  run: async ({ kafka, directory, only }) => {
+    const place = path.join(directory, 'librdkafka');
+    fs.mkdirSync(place);
+    const conf = path.join(place, 'test.conf');
+    // Of tests that wait for so long, on a machine that is busy with three brokers too.
+    fs.writeFileSync(conf, `bootstrap.servers=${kafka}\ntest.timeout.multiplier=3\n`);
+    const left = only?.split(',') ?? [...numbersOfTests()];
+    const outcomes: Outcome[] = [];
+    // Each in a process of its own, so that one that crashes takes no others along.
+    const work = async (): Promise<void> => {
+      for (let number = left.shift(); number !== undefined; number = left.shift()) {
+        const log = path.join(place, `${number}.log`);
+        const env = { TESTS: number, TEST_KAFKA_VERSION: '4.4.0', RDKAFKA_TEST_CONF: conf, LD_LIBRARY_PATH: LIBRARIES };
+        // Line by line: what it has not written is lost when it breaks off after a failure.
+        await runProgram('stdbuf', ['-oL', program, '-L', '-Q', '-p1'], { cwd: place, env, log, limitMs: LIMIT_MS });
+        outcomes.push(...outcomesOf(number, fs.readFileSync(log, 'utf8')));
+      }
+    };
+    await Promise.all(Array.from({ length: AT_ONCE }, work));
+    return outcomes;
+  },
+  config: { 'num.partitions': 4 },
+  differences: [
+    {
+      tests: ['0011_produce_batch'],
+      reason: 'all records of a batch that is refused have one error: which of them were wrong is not told',
+      message: /invalid_record_fail_cnt == 10/,
+    },
+    {
+      tests: ['0081_admin'],
+      reason: 'a broker takes no keys that it does not have, such as sasl.kerberos.min.time.before.relogin',
+      message: /unknown configuration key/,
+    },
+    {
+      tests: ['0093_holb_consumer'],
+      reason:
+        'a new member for which there are no partitions hears so at once, and not when all others have joined again',
+      message: /rebalanced 1 times, max was 0/,
+    },
+    {
+      tests: ['0001_multiobj', '0081_admin', '0093_holb_consumer'],
+      reason: 'a busy machine takes longer than the 1 to 11 s that these wait',
+      message: /expected duration|Timed out waiting for admin result|broker connections are down/,
+      isRare: true,
+    },
+    {
+      tests: ['0030_offset_commit', '0091_max_poll_interval_timeout'],
+      reason: 'a member is given up whose heartbeats a busy machine has held for the 6 s of its session',
+      message: /Unknown member|rebalanced \d times/,
+      isRare: true,
+    },
+  ],
+};

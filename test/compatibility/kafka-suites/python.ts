@@ -1,0 +1,86 @@
+/**
+ * Suites that pytest runs. Each has an environment of its own under .cache/. The plugin python/outcomes.py tells what becomes
+ * of each test, and keeps the tests on this machine.
+ */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+import { runProgram } from './programs.js';
+import type { Outcome, RunOptions } from './suite.js';
+
+export const plugins = path.join(repository, 'test/compatibility/kafka-suites/python');
+
+export interface PythonSuite {
+  readonly name: string;
+  /** With their versions: the client, and what its tests need. */
+  readonly packages: readonly string[];
+  /** Puts the tests into an empty folder, from which they run. */
+  readonly fetch: (folder: string, python: string) => void;
+}
+
+const cache = path.join(repository, '.cache/kafka-suites');
+
+function placeOf({ name }: PythonSuite): { readonly python: string; readonly sources: string } {
+  return { python: path.join(cache, name, 'environment/bin/python'), sources: path.join(cache, name, 'sources') };
+}
+
+/** Once; again when the list of packages changes. */
+export function installPython(suite: PythonSuite): void {
+  const { name, packages, fetch } = suite;
+  const [folder, { python, sources }] = [path.join(cache, name), placeOf(suite)];
+  const stamp = path.join(folder, 'installed');
+  const wanted = packages.join('\n');
+  if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === wanted) return;
+  fs.rmSync(folder, { recursive: true, force: true });
+  fs.mkdirSync(sources, { recursive: true });
+  run(folder, 'python3', '-m', 'venv', 'environment');
+  run(folder, python, '-m', 'pip', 'install', '--quiet', ...packages);
+  fetch(sources, python);
+  fs.writeFileSync(stamp, wanted);
+}
+
+const run = (folder: string, program: string, ...args: readonly string[]) =>
+  execFileSync(program, args, { cwd: folder, stdio: ['ignore', 'inherit', 'inherit'] });
+
+/** The source package that PyPI has. */
+export function unpackSources(name: string, version: string, folder: string, python: string): void {
+  const archives = fs.mkdtempSync(path.join(folder, 'archive-'));
+  // Only this package as sources: what it is built with comes as it is.
+  run(archives, python, '-m', 'pip', 'download', '--quiet', '--no-deps', '--no-binary', name, `${name}==${version}`);
+  const [archive] = fs.readdirSync(archives);
+  if (archive === undefined) throw new Error(`PyPI has no source package of ${name} ${version}`);
+  run(archives, 'tar', '-xzf', archive, '-C', folder, '--strip-components', '1');
+  fs.rmSync(archives, { recursive: true });
+}
+
+/** What is told of a test, or that it begins. */
+type Line = Outcome | { readonly begins: string };
+
+export async function runPytest(
+  suite: PythonSuite,
+  { directory, only }: Pick<RunOptions, 'directory' | 'only'>,
+  { args, environment }: { readonly args: readonly string[]; readonly environment: Readonly<Record<string, string>> },
+): Promise<readonly Outcome[]> {
+  const { python, sources } = placeOf(suite);
+  const [told, log] = ['outcomes', 'log'].map((kind) => path.join(directory, `${suite.name}.${kind}`)) as [
+    string,
+    string,
+  ];
+  const chosen = only === undefined ? [] : ['-k', only];
+  const all = ['-m', 'pytest', '-p', 'outcomes', '-p', 'no:cacheprovider', ...args, ...chosen];
+  const env = { ...environment, OUTCOMES: told, PYTHONPATH: plugins, PYTHONDONTWRITEBYTECODE: '1' };
+  const code = await runProgram(python, all, { cwd: sources, env, log });
+  const lines = fs
+    .readFileSync(told, 'utf8')
+    .split('\n')
+    .filter((line) => line !== '')
+    .map((line) => JSON.parse(line) as Line);
+  const outcomes = lines.flatMap((line) => ('test' in line ? line : []));
+  // 0: all pass, 1: some fail.
+  if (code === 0 || code === 1) return outcomes;
+  const known = new Set(outcomes.map(({ test }) => test));
+  const broken = lines.flatMap((line) => ('begins' in line && !known.has(line.begins) ? line.begins : [])).at(-1);
+  const message = `pytest ended with ${code}: see ${log}`;
+  return [...outcomes, { test: broken ?? 'pytest', result: 'failed', message }];
+}

@@ -1,0 +1,114 @@
+/**
+ * `npm run sql -- [--queries 3000] [--seed 1] [--kills 5] [--show 20]`: each form of an expression, and random statements,
+ * here and in PostgreSQL, which must give the same rows; then a table that is kept while its node is killed, compared with
+ * one that is computed in one go. Installs PostgreSQL from Debian's packages if need be. Exit: 0 all is right, 1 it is not.
+ */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import { Client } from 'pg';
+import { freePort, PostgresServer } from '../../faults/connectors/postgres-server.js';
+import { Server } from '../../support/server.js';
+import { compareWithPostgres } from './like-postgres.js';
+import type { Comparison } from './like-postgres.js';
+
+const CLICKS = 2_000;
+const USERS = 50;
+
+type Row = Readonly<Record<string, unknown>>;
+
+const { values } = parseArgs({
+  options: {
+    queries: { type: 'string' },
+    seed: { type: 'string' },
+    kills: { type: 'string' },
+    show: { type: 'string' },
+  },
+});
+const queries = Number(values.queries ?? 3_000);
+const seed = Number(values.seed ?? 1);
+const kills = Number(values.kills ?? 5);
+const shown = Number(values.show ?? 20);
+
+async function rowsOf(client: BarnabasClient, sql: string): Promise<readonly Row[]> {
+  const rows: Row[] = [];
+  for await (const row of client.sql<Row>(sql)) rows.push(row);
+  return rows;
+}
+
+const sorted = (rows: readonly Row[]): readonly string[] => rows.map((row) => JSON.stringify(row)).sort();
+
+async function keptUnderKills(directory: string): Promise<readonly string[]> {
+  const dataDir = path.join(directory, 'kept');
+  let server = await Server.start({ dataDir });
+  const { ports } = server;
+  const client = new BarnabasClient({ bootstrap: server.bootstrap });
+  try {
+    await client.admin().createTopics([{ name: 'clicks', partitions: 4 }]);
+    await rowsOf(
+      client,
+      `CREATE STREAM clicks (user VARCHAR, ms BIGINT);
+      CREATE TABLE totals AS SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user`,
+    );
+    const producer = client.producer();
+    for (let part = 0; part <= kills; part++) {
+      const sent = Array.from({ length: CLICKS }, (_, at) =>
+        producer.send({ topic: 'clicks', value: JSON.stringify({ user: `u${at % USERS}`, ms: at }) }),
+      );
+      await Promise.all(sent);
+      if (part === kills) break;
+      await server.kill();
+      server = await Server.start({ dataDir, ports });
+    }
+    const wanted = sorted(await rowsOf(client, 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user'));
+    for (const until = Date.now() + 120_000; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
+      const found = sorted(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
+      if (JSON.stringify(found) === JSON.stringify(wanted)) return [];
+      if (Date.now() > until)
+        return [`the kept table has ${found[0] ?? 'no rows'}, and should have ${wanted[0] ?? 'none'}`];
+    }
+  } finally {
+    await client.close(1_000);
+    await server.stop();
+  }
+}
+
+async function main(): Promise<number> {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-sql-'));
+  const port = await freePort();
+  const [server, postgres] = await Promise.all([
+    Server.start({ dataDir: path.join(directory, 'random'), set: { 'postgres.listener': `127.0.0.1:${port}` } }),
+    PostgresServer.start(),
+  ]);
+  const barnabas = new BarnabasClient({ bootstrap: server.bootstrap });
+  const clients = [new Client({ host: '127.0.0.1', port, user: 'test' }), new Client(postgres.url)] as const;
+  let comparison: Comparison;
+  try {
+    const [own, other] = clients;
+    await Promise.all(clients.map((client) => client.connect()));
+    comparison = await compareWithPostgres({ seed, queries }, { barnabas, own, postgres: other });
+  } finally {
+    await Promise.all(clients.map((client) => client.end()));
+    await barnabas.close(1_000);
+    await Promise.all([server.stop(), postgres.stop()]);
+  }
+  const { compared, differences } = comparison;
+  console.log(`${compared} statements (seed ${seed}): ${differences.length} differ from PostgreSQL`);
+  for (const difference of differences.slice(0, shown)) console.log(difference);
+  if (kills === 0) return differences.length === 0 ? 0 : 1;
+  const kept = await keptUnderKills(directory);
+  console.log(`${kept.length === 0 ? 'good' : 'BAD '} a kept table after ${kills} kills of its node`);
+  for (const problem of kept) console.log(problem);
+  fs.rmSync(directory, { recursive: true });
+  return differences.length + kept.length === 0 ? 0 : 1;
+}
+
+main().then(
+  (code) => process.exit(code),
+  (error: unknown) => {
+    console.error(error);
+    process.exit(1);
+  },
+);

@@ -1,0 +1,91 @@
+/**
+ * Compares @barnabas/streams with Apache Kafka's own library: random topologies and records through both test drivers.
+ *
+ *   npm run suite -- streams:oracle --cases 2000 --seed 1 [--record 60]
+ *
+ * Needs Java 17 and Maven. `--record N` writes the first N cases with Kafka's answers to test/compatibility/streams/vectors.json,
+ * which `npm test` compares with. Exit: 0 all equal, 1 some differ.
+ */
+import { execFileSync, spawn } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import { isDeepStrictEqual, parseArgs } from 'node:util';
+import { randomCase, runOurs } from './cases.js';
+import type { Answer, Case } from './cases.js';
+
+const root = path.resolve(__dirname, '../../../..');
+const oracle = path.join(root, 'test/compatibility/streams/oracle');
+
+function compileOracle(): string {
+  const target = path.join(oracle, 'target');
+  const jars = path.join(target, 'jars');
+  if (!fs.existsSync(jars)) {
+    execFileSync('mvn', ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${jars}`], {
+      cwd: oracle,
+      stdio: 'inherit',
+    });
+  }
+  const classPath = `${jars}/*`;
+  execFileSync('javac', ['-cp', classPath, '-d', path.join(target, 'classes'), 'src/main/java/Oracle.java'], {
+    cwd: oracle,
+    stdio: 'inherit',
+  });
+  return `${classPath}:${path.join(target, 'classes')}`;
+}
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      cases: { type: 'string', default: '500' },
+      seed: { type: 'string', default: '1' },
+      record: { type: 'string' },
+    },
+  });
+  const [count, seed] = [Number(values.cases), Number(values.seed)];
+  const java = spawn('java', ['-cp', compileOracle(), 'Oracle'], { stdio: ['pipe', 'pipe', 'ignore'] });
+  const answers = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
+  const recorded: { readonly test: Case; readonly answer: Answer }[] = [];
+  let differences = 0;
+  let refused = 0;
+  for (let at = seed; at < seed + count; at++) {
+    const test = randomCase(at);
+    java.stdin.write(`${JSON.stringify(test)}\n`);
+    const { value: line } = await answers.next();
+    const theirs = JSON.parse(String(line)) as Answer;
+    if (theirs.error !== undefined) {
+      refused += 1;
+      if (process.env.SHOW_REFUSED !== undefined) console.log(at, theirs.error);
+      continue;
+    }
+    if (recorded.length < Number(values.record ?? 0)) recorded.push({ test, answer: theirs });
+    const ours = await attempt(test);
+    if (isDeepStrictEqual([ours.outputs, ours.reads], [theirs.outputs, theirs.reads])) continue;
+    differences += 1;
+    if (differences > 10) continue;
+    console.log(
+      `seed ${at} differs: ${JSON.stringify(test)}\n  Kafka: ${JSON.stringify(theirs)}\n  ours:  ${JSON.stringify(ours)}`,
+    );
+  }
+  java.stdin.end();
+  if (values.record !== undefined)
+    fs.writeFileSync(path.join(root, 'test/compatibility/streams/vectors.json'), `${JSON.stringify(recorded)}\n`);
+  console.log(`${count - refused} cases compared, ${differences} differ; Kafka refused ${refused}`);
+  return differences === 0 ? 0 : 1;
+}
+
+async function attempt(test: Case): Promise<Answer> {
+  try {
+    return await runOurs(test);
+  } catch (error) {
+    return { error: error instanceof Error ? (error.stack ?? error.message) : String(error) };
+  }
+}
+
+main().then(
+  (code) => process.exit(code),
+  (error: unknown) => {
+    console.error(error);
+    process.exit(2);
+  },
+);

@@ -1,0 +1,105 @@
+/**
+ * `npm run suite -- upgrade`: a cluster of the last release before transactions is upgraded node by node while a program of that
+ * release writes and reads. Transactions cannot be turned on before every node knows them, and work afterwards. Ends with
+ * 1 if anything else happens. `--old FOLDER` takes a build of the old release that is there.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import { toBarnabasError } from '@barnabas/protocol';
+import type { ErrorName } from '@barnabas/protocol';
+import { ChaosCluster } from '../../faults/chaos/cluster.js';
+import { endWith } from '../../support/long-run.js';
+import { Load, PARTITIONS, TOPIC } from './load.js';
+import { oldRelease } from './old-release.js';
+
+const SHAPE = { controllers: 3, brokers: 3, gateways: 1 };
+const TRANSACTIONS = { name: 'transaction.version', level: 2 };
+/** How long the load may stand still when a node is back. */
+const PATIENCE_MS = 120_000;
+const PROGRESS = 20;
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({ options: { old: { type: 'string' } } });
+  const old = oldRelease(values.old);
+  const dataDir = mkdtempSync(path.join(os.tmpdir(), 'barnabas-upgrade-'));
+  const problems: string[] = [];
+  const upgraded = new Set<string>();
+  const cluster = await ChaosCluster.start({
+    shape: SHAPE,
+    dataDir,
+    logLevel: 'warn',
+    isDirect: true,
+    set: { 'offsets.topic.num.partitions': 4 },
+    onUnexpectedExit: (node, how) => problems.push(`${node.name} ${how}`),
+    programOf: ({ name }) => (upgraded.has(name) ? undefined : old.program),
+  });
+  const { bootstrap } = cluster;
+  const client = new BarnabasClient({ bootstrap, clientId: 'new' });
+  const turnOn = () => client.admin().updateFeatures([TRANSACTIONS]);
+  try {
+    const before = new old.BarnabasClient({ bootstrap, clientId: 'old' });
+    const configs = { 'min.insync.replicas': '2' };
+    await before.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs }]);
+    const load = new Load(before);
+    load.begin();
+    const nodes = [...cluster.of('gateway'), ...cluster.of('controller'), ...cluster.of('broker')];
+    for (const node of nodes) {
+      if (node === nodes.at(-1)) await refused('turning transactions on too early', turnOn, problems);
+      await cluster.stop(node);
+      upgraded.add(node.name);
+      await cluster.startNode(node);
+      await goesOn(load, node.name, problems);
+    }
+    await refused('a transaction before they are on', () => transact(client), problems, 'UNSUPPORTED_VERSION');
+    await turnOn();
+    await transact(client);
+    console.log('transactions are on, and work');
+    problems.push(...(await load.finish(PATIENCE_MS)));
+    console.log(`${load.acknowledged} records of the old client`);
+    await client.close();
+    await cluster.stopAll();
+  } finally {
+    await client.close(0);
+    await cluster.close();
+  }
+  for (const problem of problems) console.log(`  problem: ${problem}`);
+  console.log(problems.length === 0 ? 'GOOD' : `BAD (data and logs in ${dataDir})`);
+  if (problems.length === 0) rmSync(dataDir, { recursive: true, force: true });
+  return problems.length === 0 ? 0 : 1;
+}
+
+async function transact(client: BarnabasClient): Promise<void> {
+  const producer = client.producer({ transactionalId: 'upgrade', maxBlockMs: PATIENCE_MS });
+  try {
+    await producer.transaction((open) => open.send({ topic: `${TOPIC}-after`, value: 'in a transaction' }));
+  } finally {
+    await producer.close();
+  }
+}
+
+async function refused(
+  what: string,
+  work: () => Promise<void>,
+  problems: string[],
+  by: ErrorName = 'FEATURE_UPDATE_FAILED',
+): Promise<void> {
+  const error = await work().then(
+    () => undefined,
+    (thrown: unknown) => toBarnabasError(thrown),
+  );
+  console.log(`${what}: ${error?.errorName ?? 'nothing refuses it'}`);
+  if (error?.errorName !== by) problems.push(`${what}: ${error?.message ?? 'nothing refuses it'}`);
+}
+
+async function goesOn(load: Load, node: string, problems: string[]): Promise<void> {
+  const [wanted, begunMs] = [load.acknowledged + PROGRESS, performance.now()];
+  while (load.acknowledged < wanted && performance.now() - begunMs < PATIENCE_MS)
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  console.log(`${node} is upgraded: ${load.acknowledged} records so far`);
+  if (load.acknowledged < wanted) problems.push(`nothing is written after the upgrade of ${node}`);
+}
+
+endWith(main);

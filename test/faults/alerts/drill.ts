@@ -1,0 +1,97 @@
+/**
+ * One drill: a fault, the alerts that it makes fire, and what the page for them says to do. Commands are taken from
+ * the page, so that a command that the page does not have, or that fails, ends the drill.
+ */
+import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { repository } from '../../support/node-process.js';
+import type { Prometheus } from './prometheus.js';
+import type { Stage } from './stage.js';
+
+export interface Drill {
+  readonly alerts: readonly string[];
+  /** What breaks, in a few words. */
+  readonly fault: string;
+  /** Why it cannot be tried here; undefined if it can. */
+  readonly problem?: (stage: Stage) => string | undefined;
+  readonly breakIt: (stage: Stage) => Promise<void>;
+  /** Follows the page. */
+  readonly cure: (stage: Stage, page: Page) => Promise<void>;
+}
+
+const readPage = (name: string) => fs.readFileSync(path.join(repository, 'docs', name), 'utf8');
+
+export class Page {
+  readonly #text: string;
+
+  /** Sections of the runbooks, and the page on operations, to which they lead. */
+  constructor(
+    private readonly stage: Stage,
+    alerts: readonly string[],
+  ) {
+    const sections = readPage('runbooks.md').split(/^#{2,3} /m);
+    const own = alerts.map((alert) => sections.find((section) => section.startsWith(`${alert}\n`)));
+    const missing = alerts.filter((_, at) => own[at] === undefined);
+    if (missing.length > 0) throw new Error(`docs/runbooks.md has no ${missing.join(', ')}`);
+    this.#text = [...own, readPage('operations.md')].join('\n');
+  }
+
+  /** Runs a command of the page, with names in the place of its words in capitals, or of the page's example. */
+  async run(command: string, names: Readonly<Record<string, string>> = {}, isExpectedToFail = false): Promise<string> {
+    return this.stage.run(this.#filled(command, names), isExpectedToFail);
+  }
+
+  /** The same for a command that reads lines. */
+  async runWith(input: string, command: string, names: Readonly<Record<string, string>>): Promise<string> {
+    return this.stage.run(this.#filled(command, names), false, input);
+  }
+
+  /** The same for a program of the system. */
+  async shell(command: string, names: Readonly<Record<string, string>>): Promise<string> {
+    const [file = '', ...args] = this.#filled(command, names).split(' ');
+    return (await promisify(execFile)(file, args)).stdout;
+  }
+
+  #filled(command: string, names: Readonly<Record<string, string>>): string {
+    if (!this.#text.includes(`\`${command}\``) && !this.#text.includes(`\n${command}\n`))
+      throw new Error(`the page does not say "${command}"`);
+    return Object.entries(names).reduce((text, [word, name]) => text.replaceAll(word, name), command);
+  }
+}
+
+export interface DrillTimes {
+  readonly fireMs: number;
+  readonly clearMs: number;
+}
+
+/** Resolves with the times from fault to alert, and from cure to its end. Rejects with what went wrong. */
+export async function play(
+  drill: Drill,
+  stage: Stage,
+  prometheus: Prometheus,
+  patienceMs: number,
+): Promise<DrillTimes> {
+  const { alerts } = drill;
+  const page = new Page(stage, alerts);
+  const waitFor = async (what: string, holds: (firing: ReadonlySet<string>) => boolean): Promise<number> => {
+    const begunMs = performance.now();
+    for (;;) {
+      const firing = await prometheus.firing();
+      const tookMs = performance.now() - begunMs;
+      if (holds(firing)) return tookMs;
+      if (tookMs > patienceMs)
+        throw new Error(`${what} after ${Math.round(tookMs / 1_000)} s; firing: ${[...firing].join(', ') || 'none'}`);
+      await sleep(200);
+    }
+  };
+  await waitFor('an alert fires before the fault', (firing) => alerts.every((alert) => !firing.has(alert)));
+  await drill.breakIt(stage);
+  const fireMs = await waitFor('an alert has not fired', (firing) => alerts.every((alert) => firing.has(alert)));
+  await drill.cure(stage, page);
+  const clearMs = await waitFor('an alert still fires', (firing) => alerts.every((alert) => !firing.has(alert)));
+  stage.rest();
+  return { fireMs, clearMs };
+}

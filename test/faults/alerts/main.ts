@@ -1,0 +1,103 @@
+/**
+ * `npm run suite -- alerts`: breaks a cluster of real processes in the way of each alert, sees a real Prometheus fire it, does
+ * what docs/runbooks.md says, and sees the alert end. Ends with 1 if one does not fire, does not end, or a command of
+ * the page fails.
+ *
+ * Needs `prometheus` (or $PROMETHEUS); drills that need more say so, and are left out.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { endWith } from '../../support/long-run.js';
+import { freePorts } from '../../support/ports.js';
+import { clientDrills } from './client-drills.js';
+import { clusterDrills } from './cluster-drills.js';
+import { diskDrills } from './disk-drills.js';
+import { edgeDrills } from './edge-drills.js';
+import { play } from './drill.js';
+import { processDrills } from './process-drills.js';
+import { alertNames, Prometheus, prometheusProgram } from './prometheus.js';
+import { Stage } from './stage.js';
+
+const HELP = `npm run suite -- alerts [options]
+
+  --only a,b        only drills of these alerts
+  --minute-ms N     how long a minute of the rules is here (default 2000)
+  --patience N      seconds to wait for an alert to fire or to end (default 180)
+`;
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      only: { type: 'string' },
+      'minute-ms': { type: 'string', default: '2000' },
+      patience: { type: 'string', default: '180' },
+      help: { type: 'boolean', default: false },
+    },
+  });
+  if (values.help) {
+    console.log(HELP);
+    return 0;
+  }
+  if (prometheusProgram === undefined) {
+    console.log('left out: there is no Prometheus (Debian: apt install prometheus, or name one in $PROMETHEUS)');
+    return 0;
+  }
+  const all = [...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];
+  const only = values.only?.split(',');
+  const unknown = only?.filter((name) => !alertNames.includes(name)) ?? [];
+  if (unknown.length > 0) throw new Error(`there is no alert ${unknown.join(', ')}`);
+  const drills = all.filter(({ alerts }) => only === undefined || alerts.some((alert) => only.includes(alert)));
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'barnabas-alerts-'));
+  const [port = 0] = await freePorts(1);
+  let stage: Stage | undefined;
+  let prometheus: Prometheus | undefined;
+  const seen = new Set<string>();
+  let failures = 0;
+  const close = async () => {
+    await prometheus?.close();
+    await stage?.close();
+  };
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.once(signal, () => void close().then(() => process.exit(1)));
+  try {
+    stage = await Stage.open(directory);
+    const { targets } = stage;
+    prometheus = await Prometheus.start({
+      directory: path.join(directory, 'prometheus'),
+      port,
+      targets,
+      minuteMs: Number(values['minute-ms']),
+    });
+    for (const drill of drills) {
+      const name = `${drill.alerts.join(', ')}: ${drill.fault}`;
+      const problem = drill.problem?.(stage);
+      if (problem !== undefined) {
+        console.log(`left out  ${name} (${problem})`);
+        continue;
+      }
+      try {
+        const { fireMs, clearMs } = await play(drill, stage, prometheus, Number(values.patience) * 1_000);
+        for (const alert of drill.alerts) seen.add(alert);
+        console.log(`good      ${name}; fired after ${seconds(fireMs)}, ended ${seconds(clearMs)} after the cure`);
+      } catch (error) {
+        failures++;
+        console.log(`FAILED    ${name}: ${error instanceof Error ? error.message : String(error)}`);
+        await stage.heal().catch((again: unknown) => console.log('the cluster could not be healed:', again));
+      }
+    }
+  } finally {
+    await close();
+  }
+  const missing = alertNames.filter((name) => !seen.has(name));
+  console.log(`${seen.size} of ${alertNames.length} alerts fired and ended${tail(only === undefined ? missing : [])}`);
+  if (failures === 0) rmSync(directory, { recursive: true, force: true });
+  else console.log(`logs are in ${directory}`);
+  return failures === 0 ? 0 : 1;
+}
+
+const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
+const tail = (missing: readonly string[]) => (missing.length === 0 ? '' : `; not seen: ${missing.join(', ')}`);
+
+endWith(main);

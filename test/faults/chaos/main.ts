@@ -1,0 +1,59 @@
+/**
+ * `npm run suite -- chaos --minutes N --seed S`: a cluster of processes, writers and readers, and a seeded
+ * plan of faults; then everything is healed, every partition is read from its beginning, and the
+ * history is judged. docs/testing-chaos.md says how to read what it prints. Ends with 1 at the first
+ * anomaly that the API does not declare, keeping data and logs.
+ */
+import { parseArgs } from 'node:util';
+import { chosen, endWith, helpOf, runOptions, settingsOf } from '../../support/long-run.js';
+import { run } from './run.js';
+import { FAULT_KINDS, FAULTS } from './plan.js';
+
+const HELP = helpOf(
+  'chaos',
+  `  --brokers N           (default 3)
+  --controllers N       (default 3)
+  --gateways N          (default 2)
+  --replication N       replicas of each partition (default 3, at most the brokers)
+  --min-insync N        min.insync.replicas (default 2, at most the replicas)
+  --partitions N        (default 6)
+  --rate N              records a second, of all writers together (default 600)`,
+  FAULTS,
+);
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      ...runOptions(FAULT_KINDS),
+      brokers: { type: 'string', default: '3' },
+      controllers: { type: 'string', default: '3' },
+      gateways: { type: 'string', default: '2' },
+      replication: { type: 'string', default: '3' },
+      'min-insync': { type: 'string', default: '2' },
+      partitions: { type: 'string', default: '6' },
+      rate: { type: 'string', default: '600' },
+    },
+  });
+  if (values.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const brokers = Number(values.brokers);
+  const replication = Math.min(Number(values.replication), brokers);
+  return run({
+    seed: Number(values.seed),
+    faultMs: Number(values.minutes) * 60_000,
+    kinds: chosen(values.faults, FAULT_KINDS, 'fault'),
+    shape: { brokers, controllers: Number(values.controllers), gateways: Number(values.gateways) },
+    replication,
+    minInsync: Math.min(Number(values['min-insync']), replication),
+    partitions: Number(values.partitions),
+    recordsPerSecond: Number(values.rate),
+    set: settingsOf(values.set),
+    dataDir: values['data-dir'],
+    logLevel: values['log-level'],
+    isExplanation: values.explain,
+  });
+}
+
+endWith(main);

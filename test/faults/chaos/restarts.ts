@@ -1,0 +1,206 @@
+/**
+ * `npm run restarts`: restarts every node of a cluster in the order of docs/operations.md, while clients write through
+ * the gateways. Ends with 1 if a request failed, an acknowledged record is lost, or a partition took no write for longer
+ * than --pause-ms.
+ *
+ *   --rate N          records a second (default 2000)
+ *   --catch-up-mb N   first a broker loses its disk and copies so much from the others
+ */
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import os from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import type { Admin } from '@barnabas/client';
+import { endWith } from '../../support/long-run.js';
+import { check } from './checker.js';
+import { ChaosCluster } from './cluster.js';
+import type { ChaosNode } from './cluster.js';
+import { DirectWriter } from './producers.js';
+import { endOffsets, readEverything } from './readers.js';
+import { Recorder } from './recorder.js';
+import { told } from './tally.js';
+
+const TOPIC = 'restarts';
+const BULK = 'bulk';
+const BULK_VALUE = 100_000;
+const WRITERS = 4;
+/** Clients come to a steady state, and after the last restart everything is heard of. */
+const CALM_MS = 3_000;
+const POLL_MS = 100;
+
+interface Options {
+  readonly rate: number;
+  readonly partitions: number;
+  readonly catchUpMb: number;
+  readonly pauseMs: number;
+}
+
+class Restarts {
+  #worstMs = 0;
+
+  constructor(
+    private readonly options: Options,
+    private readonly cluster: ChaosCluster,
+    private readonly recorder: Recorder,
+    private readonly admin: Admin,
+  ) {}
+
+  async run(): Promise<void> {
+    const { cluster, recorder, options } = this;
+    const writers = Array.from({ length: WRITERS }, (_, n) => {
+      const { bootstrap } = cluster;
+      const name = `writer-${n}`;
+      const recordsPerSecond = options.rate / WRITERS;
+      return new DirectWriter({ name, recorder, bootstrap, topic: TOPIC, recordsPerSecond, route: 'bootstrap' }, true);
+    });
+    const writing = Promise.all(writers.map((writer) => writer.run()));
+    await sleep(CALM_MS);
+    recorder.takeLongestPauseMs();
+    await this.#watch('nothing happens', () => sleep(CALM_MS));
+    this.#worstMs = 0;
+    const [lost, ...brokers] = cluster.of('broker').toReversed();
+    if (lost !== undefined) {
+      const isEmpty = options.catchUpMb > 0;
+      const what = isEmpty ? `${lost.name} comes back empty` : lost.name;
+      await this.#watch(what, () => this.#restartBroker(lost, isEmpty));
+    }
+    for (const broker of brokers) await this.#watch(broker.name, () => this.#restartBroker(broker, false));
+    const { leaderId } = await this.admin.describeQuorum();
+    const controllers = cluster
+      .of('controller')
+      .toSorted((a, b) => Number(a.id === leaderId) - Number(b.id === leaderId));
+    for (const controller of controllers) await this.#watch(controller.name, () => this.#restartController(controller));
+    for (const gateway of cluster.of('gateway')) {
+      await this.#watch(gateway.name, async () => {
+        await cluster.stop(gateway);
+        await cluster.startNode(gateway);
+      });
+    }
+    await sleep(CALM_MS);
+    for (const writer of writers) writer.stop();
+    await writing;
+  }
+
+  get worstMs(): number {
+    return this.#worstMs;
+  }
+
+  async #watch(what: string, act: () => Promise<unknown>): Promise<void> {
+    const begunMs = performance.now();
+    await act();
+    const pauseMs = this.recorder.takeLongestPauseMs();
+    this.#worstMs = Math.max(this.#worstMs, pauseMs);
+    const tookMs = performance.now() - begunMs;
+    console.log(`${what}: ${Math.round(tookMs)} ms, longest pause of a partition ${Math.round(pauseMs)} ms`);
+  }
+
+  async #restartBroker(broker: ChaosNode, isEmpty: boolean): Promise<void> {
+    const { cluster } = this;
+    await cluster.stop(broker);
+    // Not at once: the writers are in this process, and what they could not send would count as a pause.
+    if (isEmpty) await rm(cluster.dataDirOf(broker), { recursive: true, force: true });
+    await cluster.startNode(broker);
+    await isReady(broker);
+  }
+
+  /** The leader gives the lead away first. */
+  async #restartController(controller: ChaosNode): Promise<void> {
+    const { cluster, admin } = this;
+    const { leaderId, voters } = await admin.describeQuorum();
+    const other = voters.find(({ id }) => id !== controller.id);
+    if (leaderId === controller.id && other !== undefined) await admin.transferQuorumLeadership(other.id);
+    await cluster.stop(controller);
+    await cluster.startNode(controller);
+    for (;;) {
+      const quorum = await admin.describeQuorum().catch(() => undefined);
+      const own = quorum?.voters.find(({ id }) => id === controller.id);
+      if (own !== undefined && own.lag === 0 && own.lastContactMs < CALM_MS) return;
+      await sleep(POLL_MS);
+    }
+  }
+}
+
+/** Its replicas are in sync. */
+async function isReady({ process, name }: ChaosNode): Promise<void> {
+  const { http } = (await process?.ready) ?? {};
+  if (http === undefined) throw new Error(`${name} serves no HTTP`);
+  for (;;) {
+    if (process?.hasExited !== false) throw new Error(`${name} has ended`);
+    const answer = await fetch(`http://${http}/readyz`).catch(() => undefined);
+    if (answer?.ok === true) return;
+    await sleep(POLL_MS);
+  }
+}
+
+/** Something to copy. */
+async function fill(client: BarnabasClient, megabytes: number): Promise<void> {
+  await client.admin().createTopics([{ name: BULK, partitions: 6, replicationFactor: 3 }]);
+  const producer = client.producer();
+  const value = randomBytes(BULK_VALUE);
+  for (let n = 0; n < (megabytes * 1e6) / BULK_VALUE; n++) {
+    producer.send({ topic: BULK, partition: n % 6, value }).catch((error: unknown) => {
+      throw error;
+    });
+    if (!producer.writable) await producer.drained();
+  }
+  await producer.flush();
+}
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      rate: { type: 'string', default: '2000' },
+      partitions: { type: 'string', default: '12' },
+      'catch-up-mb': { type: 'string', default: '0' },
+      'pause-ms': { type: 'string', default: '2000' },
+      'data-dir': { type: 'string', default: os.tmpdir() },
+    },
+  });
+  const options: Options = {
+    rate: Number(values.rate),
+    partitions: Number(values.partitions),
+    catchUpMb: Number(values['catch-up-mb']),
+    pauseMs: Number(values['pause-ms']),
+  };
+  const dataDir = mkdtempSync(path.join(values['data-dir'], 'barnabas-restarts-'));
+  const recorder = new Recorder(options.partitions);
+  const cluster = await ChaosCluster.start({
+    shape: { controllers: 3, brokers: 3, gateways: 2 },
+    dataDir,
+    logLevel: 'info',
+    isDirect: true,
+    set: { 'min.insync.replicas': 2, 'broker.http.port': 0 },
+    onUnexpectedExit: (node, how) => recorder.problem(`${node.name} ${how}`),
+  });
+  const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'operator' });
+  const restarts = new Restarts(options, cluster, recorder, client.admin());
+  try {
+    await client.admin().createTopics([{ name: TOPIC, partitions: options.partitions, replicationFactor: 3 }]);
+    if (options.catchUpMb > 0) await fill(client, options.catchUpMb);
+    await restarts.run();
+    const ends = await endOffsets(cluster.bootstrap, TOPIC, options.partitions);
+    await readEverything({ bootstrap: cluster.bootstrap, recorder, topic: TOPIC }, ends);
+  } finally {
+    await client.close(0);
+    await cluster.close();
+  }
+  const failed = recorder.history.filter((one) => one.kind === 'send' && one.outcome !== 'ok').length;
+  const { anomalies } = check(recorder.history);
+  // No reader ran meanwhile, so that only the log counts.
+  const wrong = anomalies.filter(({ kind }) => kind !== 'unseen');
+  for (const { kind, detail } of wrong.slice(0, 20)) console.log(`  ${kind}: ${detail}`);
+  const isGood =
+    failed === 0 && wrong.length === 0 && recorder.problems.length === 0 && restarts.worstMs <= options.pauseMs;
+  console.log(
+    `${isGood ? 'GOOD' : 'BAD'}: ${recorder.totalAcknowledged} records acknowledged, ${failed} failed (${told(recorder.errors)}), ${wrong.length} anomalies, longest pause of a partition ${Math.round(restarts.worstMs)} ms`,
+  );
+  if (isGood) rmSync(dataDir, { recursive: true, force: true });
+  else console.log(`data and logs are in ${dataDir}`);
+  return isGood ? 0 : 1;
+}
+
+endWith(main);

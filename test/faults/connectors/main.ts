@@ -1,0 +1,210 @@
+/**
+ * Moves data through the connectors in the box while their workers, tasks and targets are killed, and compares both ends:
+ *
+ *   npm run suite -- connectors --minutes 10 --seed 1 [--only files,tables,mysql,bucket,lake,devices,jobs,entries,web] [--faults kill,restart,crash,freeze,sleep,stall] [--settle 90] [--keep]
+ *
+ * The other ends are real: files, PostgreSQL, MariaDB, Redis, Mosquitto and RabbitMQ from Debian's packages, an S3-compatible store from PyPI,
+ * Iceberg's catalog from Maven Central, HTTP servers.
+ * Sinks also get a record that their target does not take: see misfits.ts.
+ * Data must move again within so many seconds of a fault, and after the last write the ends differ for good when nothing
+ * has changed for as long (--settle). On a machine with more work than processors both are longer.
+ * Exit: 0 both ends are equal, 1 they differ or data stood still; then the folder with logs is kept, as with --keep.
+ */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { SeededRandom } from '@barnabas/common';
+import { Server } from '../../support/server.js';
+import { MosquittoServer, RabbitServer } from './brokers.js';
+import { Faults, FAULTS } from './faults.js';
+import { IcebergCatalog, Lake } from './lake.js';
+import { Devices, Jobs } from './messages.js';
+import { Misfits, toleranceOf } from './misfits.js';
+import { MysqlTables } from './mysql.js';
+import { MysqlServer } from './mysql-server.js';
+import { PostgresServer } from './postgres-server.js';
+import { S3Server, WorkerProcess } from './processes.js';
+import { Entries, RedisServer } from './redis.js';
+import { Bucket, Files, Tables, Web } from './scenarios.js';
+import type { Scenario } from './scenarios.js';
+
+/** A killed worker's tasks go to the other one when its session is over: 45 seconds by default. */
+const SETTINGS = {
+  'offsets.topic.num.partitions': 2,
+  'transaction.state.log.num.partitions': 2,
+  'group.consumer.session.timeout.ms': 10_000,
+  'group.consumer.heartbeat.interval.ms': 500,
+};
+
+/** How often it is said what is still missing. */
+const TELL_MS = 10_000;
+
+const sleep = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
+
+const MOST_PATIENCE = 10;
+
+/** How much longer everything takes while others compute too: processes that want to run, for each processor. */
+const patience = (): number =>
+  Math.min(MOST_PATIENCE, Math.max(1, (os.loadavg()[0] ?? 0) / Math.max(1, os.cpus().length)));
+
+/** The scenarios of which nothing has arrived since, within the time. */
+async function whoIsStuck(scenarios: readonly Scenario[], timeoutMs: number): Promise<string[]> {
+  const beganMs = Date.now();
+  const movesOn = async (scenario: Scenario): Promise<string[]> => {
+    const before = await scenario.arrived();
+    while (Date.now() - beganMs < timeoutMs * patience()) {
+      await sleep(250);
+      const now = await scenario.arrived();
+      if (now !== undefined && now !== before) return [];
+    }
+    return [scenario.name];
+  };
+  return (await Promise.all(scenarios.map(movesOn))).flat();
+}
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      minutes: { type: 'string', default: '1' },
+      seed: { type: 'string', default: '1' },
+      only: { type: 'string', default: 'files,tables,mysql,bucket,lake,devices,jobs,entries,web' },
+      faults: { type: 'string', default: FAULTS.join(',') },
+      settle: { type: 'string', default: '90' },
+      keep: { type: 'boolean', default: false },
+    },
+  });
+  const random = new SeededRandom(Number(values.seed));
+  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-connectors-'));
+  const log = path.join(folder, 'workers.log');
+  const only = values.only.split(',');
+  const needs = (...names: readonly string[]): boolean => names.some((name) => only.includes(name));
+  const postgres = needs('tables', 'bucket') ? await PostgresServer.start() : undefined;
+  const mysql = needs('mysql') ? await MysqlServer.start() : undefined;
+  const mosquitto = needs('devices') ? await MosquittoServer.start() : undefined;
+  const rabbit = needs('jobs') ? await RabbitServer.start() : undefined;
+  const redis = needs('entries') ? await RedisServer.start() : undefined;
+  const store = needs('bucket') ? await S3Server.start() : undefined;
+  const server = await Server.start({ dataDir: path.join(folder, 'node'), set: SETTINGS });
+  const scenarios: Scenario[] = [
+    ...(needs('files') ? [new Files(folder)] : []),
+    ...(postgres !== undefined && needs('tables') ? [new Tables(postgres)] : []),
+    ...(mosquitto !== undefined ? [new Devices(folder, mosquitto)] : []),
+    ...(rabbit !== undefined ? [new Jobs(folder, rabbit)] : []),
+    ...(redis !== undefined ? [new Entries(redis)] : []),
+    ...(mysql !== undefined ? [new MysqlTables(folder, mysql)] : []),
+    ...(postgres !== undefined && store !== undefined ? [new Bucket(postgres, store)] : []),
+    ...(needs('lake') ? [new Lake(folder, await IcebergCatalog.start(folder))] : []),
+    ...(needs('web') ? [new Web()] : []),
+  ];
+  if (scenarios.length === 0)
+    throw new Error('--only takes files, tables, mysql, bucket, lake, devices, jobs, entries and web');
+  const startWorker = (): Promise<WorkerProcess> => WorkerProcess.start(server.bootstrap, log);
+  const workers = [await startWorker(), await startWorker()];
+
+  const ask = async (method: string, place: string, body?: unknown): Promise<unknown> => {
+    const init =
+      body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
+    const response = await fetch(`${workers[0]?.url}${place}`, { method, ...init });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method} ${place}: ${response.status} ${text}`);
+    return text === '' ? undefined : JSON.parse(text);
+  };
+
+  const connectors: string[] = [];
+  for (const scenario of scenarios) {
+    await scenario.prepare();
+    for (const [name, config] of Object.entries(scenario.connectors())) {
+      await ask('PUT', `/connectors/${name}/config`, { ...config, ...toleranceOf(scenario, name) });
+      connectors.push(name);
+    }
+  }
+
+  const faults = new Faults(values.faults.split(','), {
+    random,
+    server,
+    workers,
+    startWorker,
+    store,
+    crashing: [postgres, mysql, redis].filter((one) => one !== undefined),
+    restartTask: async () => {
+      const name = connectors[random.below(connectors.length)];
+      // A task that moves at this moment cannot be restarted.
+      await ask('POST', `/connectors/${name}/tasks/0/restart`).catch(() => undefined);
+    },
+  });
+  const misfits = new Misfits(server.bootstrap, scenarios);
+  const beganMs = Date.now();
+  const endMs = beganMs + Number(values.minutes) * 60_000;
+  const settleMs = Number(values.settle) * 1_000;
+  const seconds = (): string => ((Date.now() - beganMs) / 1_000).toFixed(1);
+  let isWriting = true;
+  const writers = scenarios.map(async (scenario) => {
+    const own = new SeededRandom(Number(values.seed) + scenario.name.length);
+    while (isWriting) {
+      await scenario.write(own);
+      await sleep(own.below(40));
+    }
+  });
+  // What breaks again and again before anything has moved shows nothing. Every fourth fault comes on top of the last one.
+  let stuck: string[] = [];
+  while (Date.now() < endMs && stuck.length === 0) {
+    await sleep(1_000 + random.below(4_000));
+    const fault = faults.next();
+    console.log(`${seconds()} s: ${fault}`);
+    await faults.inject(fault);
+    if (random.below(4) > 0) stuck = await whoIsStuck(scenarios, settleMs);
+  }
+  await misfits.write();
+  isWriting = false;
+  await Promise.all(writers);
+
+  for (const name of stuck) console.log(`${seconds()} s: ${name}: nothing has arrived for ${values.settle} s or more`);
+  let differences: string[] = [];
+  let changedMs = Date.now();
+  let tellMs = 0;
+  do {
+    await sleep(1_000);
+    const found = await Promise.all(
+      scenarios.map(async (scenario) => {
+        const difference = await scenario.difference();
+        return difference === undefined ? [] : [`${scenario.name}: ${difference}`];
+      }),
+    );
+    found.push(await misfits.missing());
+    if (JSON.stringify(found.flat()) !== JSON.stringify(differences)) {
+      changedMs = Date.now();
+      if (Date.now() > tellMs) {
+        for (const difference of found.flat()) console.log(`${seconds()} s: ${difference}`);
+        tellMs = Date.now() + TELL_MS;
+      }
+    }
+    differences = found.flat();
+  } while (differences.length > 0 && Date.now() - changedMs < settleMs * patience());
+  if (differences.length + stuck.length > 0) {
+    for (const difference of differences) console.log(difference);
+    for (const name of connectors) console.log(JSON.stringify(await ask('GET', `/connectors/${name}/status`)));
+  }
+  await misfits.close();
+  for (const scenario of scenarios) await scenario.close();
+  for (const worker of workers) await worker.end('SIGTERM');
+  await server.stop();
+  await store?.stop();
+  await postgres?.stop();
+  await mysql?.stop();
+  await redis?.stop();
+  await mosquitto?.stop();
+  await rabbit?.stop();
+  if (differences.length + stuck.length > 0) {
+    console.log(`the ends differ, or data stood still; logs are in ${folder}`);
+    return 1;
+  }
+  if (values.keep) console.log(`logs are in ${folder}`);
+  else fs.rmSync(folder, { recursive: true });
+  console.log(`${scenarios.map(({ name }) => name).join(', ')}: both ends are equal`);
+  return 0;
+}
+
+void main().then((code) => {
+  process.exitCode = code;
+});

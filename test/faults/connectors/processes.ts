@@ -1,0 +1,113 @@
+/** The processes that the connectors work with: a Connect worker that can be killed, and an S3-compatible store. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import { AwsClient } from 'aws4fetch';
+import { repository } from '../../support/node-process.js';
+import { freePort, installPackages } from './postgres-server.js';
+
+/** Stops a process for a while, as a machine that sleeps or is much too busy does. */
+export async function freeze(pid: number | undefined, durationMs: number): Promise<void> {
+  if (pid === undefined) throw new Error('the process could not be started');
+  process.kill(pid, 'SIGSTOP');
+  await new Promise((resolve) => setTimeout(resolve, durationMs));
+  process.kill(pid, 'SIGCONT');
+}
+
+/** A worker of a group, in a process of its own. It ends with this one: its standard input is our pipe. */
+export class WorkerProcess {
+  private constructor(
+    private readonly child: ChildProcess,
+    readonly url: string,
+  ) {}
+
+  static async start(bootstrap: string, logFile: string): Promise<WorkerProcess> {
+    const log = fs.openSync(logFile, 'a');
+    const program = path.join(repository, 'test/dist/faults/connectors/worker.js');
+    const child = spawn(process.execPath, [program, bootstrap], { stdio: ['pipe', 'pipe', log] });
+    fs.closeSync(log);
+    if (child.stdout === null) throw new Error('the worker has no standard output');
+    const [line] = (await once(createInterface({ input: child.stdout }), 'line')) as [string];
+    return new WorkerProcess(child, line);
+  }
+
+  async end(signal: NodeJS.Signals): Promise<void> {
+    const exited = once(this.child, 'exit');
+    this.child.kill(signal);
+    await exited;
+  }
+
+  freeze(durationMs: number): Promise<void> {
+    return freeze(this.child.pid, durationMs);
+  }
+}
+
+/** moto and what its server needs for buckets. Its extra "server" brings much more. */
+const MOTO = ['moto', 'flask', 'flask-cors', 'PyYAML', 'py-partiql-parser'];
+
+/** moto, a stand-in for Amazon's services that keeps buckets in its memory. From PyPI, once. */
+export class S3Server {
+  readonly #aws = new AwsClient({ accessKeyId: 'key', secretAccessKey: 'secret', service: 's3', region: 'us-east-1' });
+
+  private constructor(
+    private readonly child: ChildProcess,
+    readonly url: string,
+  ) {}
+
+  static async start(): Promise<S3Server> {
+    const folder = path.join(repository, '.cache', 'moto');
+    const program = path.join(folder, 'bin', 'moto_server');
+    if (!fs.existsSync(program)) {
+      const hasVenv = spawnSync('python3', ['-c', 'import venv, ensurepip']).status === 0;
+      if (!hasVenv) installPackages('python3', 'python3-venv');
+      execFileSync('python3', ['-m', 'venv', folder], { stdio: 'inherit' });
+      execFileSync(path.join(folder, 'bin', 'pip'), ['install', '-q', ...MOTO], { stdio: 'inherit' });
+    }
+    const port = await freePort();
+    const child = spawn(program, ['-H', '127.0.0.1', '-p', String(port)], { stdio: 'ignore' });
+    const server = new S3Server(child, `http://127.0.0.1:${port}`);
+    const answers = (): Promise<boolean> =>
+      fetch(server.url).then(
+        () => true,
+        () => false,
+      );
+    while (!(await answers())) await new Promise((resolve) => setTimeout(resolve, 100));
+    return server;
+  }
+
+  async createBucket(bucket: string): Promise<void> {
+    const { status } = await this.#aws.fetch(`${this.url}/${bucket}`, { method: 'PUT' });
+    if (status !== 200) throw new Error(`the bucket ${bucket} was answered with ${status}`);
+  }
+
+  /** The names of all objects whose name begins so. */
+  async list(bucket: string, prefix: string): Promise<string[]> {
+    const names: string[] = [];
+    for (let more = ''; ; ) {
+      const query = `list-type=2&prefix=${encodeURIComponent(prefix)}${more}`;
+      const text = await (await this.#aws.fetch(`${this.url}/${bucket}?${query}`)).text();
+      names.push(...[...text.matchAll(/<Key>([^<]*)/g)].map(([, name = '']) => name));
+      const token = /<NextContinuationToken>([^<]*)/.exec(text)?.[1];
+      if (token === undefined) return names;
+      more = `&continuation-token=${encodeURIComponent(token)}`;
+    }
+  }
+
+  async get(bucket: string, name: string): Promise<ArrayBuffer> {
+    return (await this.#aws.fetch(`${this.url}/${bucket}/${name}`)).arrayBuffer();
+  }
+
+  /** Out of reach for a while: requests wait, and some end by their time limit. */
+  freeze(durationMs: number): Promise<void> {
+    return freeze(this.child.pid, durationMs);
+  }
+
+  async stop(): Promise<void> {
+    const exited = once(this.child, 'exit');
+    this.child.kill('SIGKILL');
+    await exited;
+  }
+}

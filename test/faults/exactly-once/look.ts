@@ -1,0 +1,25 @@
+/** What an operator would look at when a pipeline stands still: the answers of the command line, printed. */
+import { execFile } from 'node:child_process';
+import { program } from '../../support/node-process.js';
+
+const HANGS_AFTER_MS = 15_000;
+const LONGEST_MS = 60_000;
+
+export async function look(bootstrap: string, group: string, transactionalIds: readonly string[]): Promise<void> {
+  const commands = [
+    ['groups', 'describe', group],
+    ['transactions', 'list'],
+    ...transactionalIds.map((id) => ['transactions', 'describe', id]),
+    ['transactions', 'find-hanging', '--max-open-ms', String(HANGS_AFTER_MS)],
+  ];
+  for (const command of commands) console.log(`barnabas ${command.join(' ')}\n${await answer(command, bootstrap)}`);
+}
+
+function answer(command: readonly string[], bootstrap: string): Promise<string> {
+  return new Promise((resolve) => {
+    const env = { ...process.env, BARNABAS_BOOTSTRAP: bootstrap };
+    execFile(process.execPath, [program, ...command], { env, timeout: LONGEST_MS }, (_, out, problem) =>
+      resolve(out + problem),
+    );
+  });
+}

@@ -1,0 +1,114 @@
+/**
+ * The processes of a pipeline: so many seats, each with a transactional id of its own, in which a process is killed,
+ * paused and started again. An error ends such a program: then the next process in its seat begins at another gateway.
+ */
+import { spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { createWriteStream } from 'node:fs';
+import path from 'node:path';
+import { example, whyNot } from '../../support/examples.js';
+import type { Program } from '../../support/examples.js';
+
+export const KNOWN_WORKERS = ['direct', 'python', 'go'] as const;
+export type WorkerKind = (typeof KNOWN_WORKERS)[number];
+
+export interface WorkersOptions {
+  readonly programs: ReadonlyMap<WorkerKind, Program>;
+  readonly seats: number;
+  readonly bootstrap: readonly string[];
+  readonly from: string;
+  readonly to: string;
+  readonly logs: string;
+}
+
+export interface Seat {
+  /** Its transactional id. */
+  readonly name: string;
+  readonly kind: WorkerKind;
+  readonly program: Program;
+  process: ChildProcess | undefined;
+  lives: number;
+  /** Of its processes, those that an error has ended. */
+  failures: number;
+}
+
+const RESTART_AFTER_MS = 500;
+
+/** Builds what is asked for, as far as the languages are installed. */
+export async function buildWorkers(kinds: readonly WorkerKind[]): Promise<ReadonlyMap<WorkerKind, Program>> {
+  const programs = new Map<WorkerKind, Program>();
+  for (const kind of kinds) {
+    if (kind === 'direct') {
+      const worker = path.join(__dirname, 'worker.js');
+      programs.set(kind, { command: process.execPath, args: [worker], environment: {} });
+    } else {
+      const problem = whyNot(kind);
+      if (problem === undefined)
+        programs.set(kind, await example(kind, kind === 'python' ? 'exactly_once' : 'exactly-once'));
+      else console.log(`${kind} is left out: ${problem}`);
+    }
+  }
+  return programs;
+}
+
+export class Workers {
+  readonly seats: readonly Seat[];
+  #isClosing = false;
+
+  constructor(private readonly options: WorkersOptions) {
+    const programs = [...options.programs];
+    this.seats = Array.from({ length: options.seats }, (_, index) => {
+      const [kind, program] = programs[index % programs.length] ?? [];
+      if (kind === undefined || program === undefined) throw new Error('there is no program for workers');
+      return { name: `${kind}-${index + 1}`, kind, program, process: undefined, lives: 0, failures: 0 };
+    });
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
+    process.once('exit', () => {
+      for (const seat of this.running) seat.process?.kill('SIGKILL');
+    });
+  }
+
+  get running(): readonly Seat[] {
+    return this.seats.filter((seat) => seat.process !== undefined);
+  }
+
+  startAll(): void {
+    for (const seat of this.seats) this.start(seat);
+  }
+
+  /** Starts a process in the seat, unless one runs. */
+  start(seat: Seat): void {
+    if (this.#isClosing || seat.process !== undefined) return;
+    const { bootstrap, from, to, logs } = this.options;
+    const { command, args, environment } = seat.program;
+    const first = seat.lives++ % bootstrap.length;
+    // The TypeScript client finds another node by itself.
+    const address = seat.kind === 'direct' ? bootstrap.join(',') : (bootstrap[first] ?? '');
+    const child = spawn(command, [...args, address, seat.name, from, to], {
+      env: { ...process.env, ...environment },
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
+    child.stderr?.pipe(createWriteStream(path.join(logs, `${seat.name}.log`), { flags: 'a' }));
+    seat.process = child;
+    child.once('exit', (_, signal) => {
+      seat.process = undefined;
+      if (signal === 'SIGKILL') return;
+      seat.failures++;
+      setTimeout(() => this.start(seat), RESTART_AFTER_MS);
+    });
+  }
+
+  /** kill -9. */
+  async kill({ process }: Seat): Promise<void> {
+    if (process === undefined) return;
+    const exited = once(process, 'exit');
+    process.kill('SIGKILL');
+    await exited;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    await Promise.all(this.running.map((seat) => this.kill(seat)));
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * `npm run suite -- groups --minutes N --seed S`: members of one group in several languages, while members,
+ * gateways and brokers are killed, paused and cut off; then everything is healed and the history is judged.
+ * docs/testing-groups.md says how to read what it prints. Ends with 1 at the first anomaly, keeping data and
+ * logs.
+ */
+import { parseArgs } from 'node:util';
+import { describe } from '../chaos/plan.js';
+import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
+import { canTellOwners } from '../../support/socket-owner.js';
+import { GROUP_FAULT_KINDS, GROUP_FAULTS, isOfLink } from './faults.js';
+import type { GroupFaultKind } from './faults.js';
+import { plan, run } from './run.js';
+import { DEFAULT_MEMBERS, KNOWN_MEMBERS } from './stage.js';
+
+const HELP = helpOf(
+  'groups',
+  `  --members N           (default 12)
+  --languages a,b,c     of the members, in turn (default ${DEFAULT_MEMBERS.join(',')}; there are ${KNOWN_MEMBERS.join(', ')})
+  --static              members have instance ids
+  --partitions N        (default 24)
+  --brokers N           (default 3)
+  --controllers N       (default 1)
+  --gateways N          (default 2)
+  --rate N              records a second (default 600)`,
+  GROUP_FAULTS,
+);
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      ...runOptions(GROUP_FAULT_KINDS),
+      members: { type: 'string', default: '12' },
+      languages: { type: 'string', default: DEFAULT_MEMBERS.join(',') },
+      static: { type: 'boolean', default: false },
+      partitions: { type: 'string', default: '24' },
+      brokers: { type: 'string', default: '3' },
+      controllers: { type: 'string', default: '1' },
+      gateways: { type: 'string', default: '2' },
+      rate: { type: 'string', default: '600' },
+    },
+  });
+  if (values.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const planned = {
+    seed: Number(values.seed),
+    faultMs: Number(values.minutes) * 60_000,
+    kinds: possible(chosen(values.faults, GROUP_FAULT_KINDS, 'fault')),
+  };
+  if (values.explain) {
+    for (const fault of plan(planned)) console.log(describe(fault));
+    return 0;
+  }
+  return withDataDirectory(values['data-dir'], 'groups', (dataDir) =>
+    run({
+      ...planned,
+      members: Number(values.members),
+      languages: values.languages.split(','),
+      areStatic: values.static,
+      partitions: Number(values.partitions),
+      brokers: Number(values.brokers),
+      controllers: Number(values.controllers),
+      gateways: Number(values.gateways),
+      recordsPerSecond: Number(values.rate),
+      set: settingsOf(values.set),
+      dataDir,
+      logLevel: values['log-level'],
+      isNetworkFaulty: planned.kinds.some(isOfLink),
+    }),
+  );
+}
+
+/** Who dials must be known, or it is not known whose link is to be cut. */
+function possible(kinds: readonly GroupFaultKind[]): readonly GroupFaultKind[] {
+  if (canTellOwners || !kinds.some(isOfLink)) return kinds;
+  console.log('faults of links are left out: they need Linux, where /proc tells which process dials');
+  return kinds.filter((kind) => !isOfLink(kind));
+}
+
+endWith(main);

@@ -1,0 +1,63 @@
+/**
+ * `npm run suite -- mirrors --seed 1`: two clusters of real processes, the second mirrors the first. The first is killed under load,
+ * groups go on at the second, and everything goes back. The steps are those of docs/datacenters.md, typed as they stand there.
+ *
+ *   --seconds 20    how long each of the three times of load lasts
+ *   --rate 300      records a second
+ *   --brokers 2     of each cluster
+ *
+ * Exit: 0 all is as promised, 1 it is not; data and logs are kept then.
+ */
+import { SeededRandom } from '@barnabas/common';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { canTellOwners } from '../../support/socket-owner.js';
+import { Drill } from './drill.js';
+import { Site } from './site.js';
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: '20' },
+    rate: { type: 'string', default: '300' },
+    brokers: { type: 'string', default: '2' },
+  },
+});
+
+async function main(): Promise<number> {
+  if (!canTellOwners) {
+    console.log('the drill needs Linux: it finds out by /proc which process dials. Nothing was run.');
+    return 0;
+  }
+  const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-mirrors-'));
+  const began = performance.now();
+  const step = (text: string) => console.log(`${((performance.now() - began) / 1000).toFixed(0)} s: ${text}`);
+  const problems: string[] = [];
+  const onProblem = (problem: string) => {
+    problems.push(problem);
+    console.log(`  BAD: ${problem}`);
+  };
+  step(`two clusters, seed ${values.seed}, data in ${dataDir}`);
+  const sites: Site[] = [];
+  try {
+    for (const name of ['west', 'east']) {
+      sites.push(await Site.start({ name, brokers: Number(values.brokers), dataDir, onProblem }));
+    }
+    const [west, east] = sites as [Site, Site];
+    const random = new SeededRandom(Number(values.seed));
+    const load = { seconds: Number(values.seconds), recordsPerSecond: Number(values.rate) };
+    await new Drill({ west, east, random, step, onProblem, ...load }).run();
+  } catch (error) {
+    onProblem(error instanceof Error ? (error.stack ?? error.message) : String(error));
+  } finally {
+    await Promise.all(sites.map((site) => site.close()));
+  }
+  step(problems.length === 0 ? 'GOOD' : `BAD: ${problems.length} problems, see ${dataDir}`);
+  if (problems.length > 0) return 1;
+  fs.rmSync(dataDir, { recursive: true, force: true });
+  return 0;
+}
+
+void main().then((code) => process.exit(code));

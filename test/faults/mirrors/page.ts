@@ -1,0 +1,26 @@
+/** The commands of docs/datacenters.md, so that the drill types what the page tells an operator to type. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+
+const PAGE = path.join('docs', 'datacenters.md');
+
+/** By names of the page, such as `west-1:7600`, and what they are here. */
+export type Names = Readonly<Record<string, string>>;
+
+/** The page's only command that begins so, as words after `barnabas`. */
+export function fromPage(beginning: string, names: Names = {}): readonly string[] {
+  const text = readFileSync(path.join(repository, PAGE), 'utf8');
+  const commands = [...text.matchAll(/(?:^ *|`)barnabas ([^`#\n]+)/gm)].map(([, words = '']) => words.trim());
+  const found = [...new Set(commands)].filter((one) => one.startsWith(beginning));
+  const [only] = found;
+  if (only === undefined || found.length > 1) {
+    throw new Error(
+      `${PAGE} has ${found.length} commands that begin with "barnabas ${beginning}": the drill needs one`,
+    );
+  }
+  return [...only.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => {
+    const word = quoted ?? plain ?? '';
+    return names[word] ?? word;
+  });
+}

@@ -1,0 +1,156 @@
+/** One datacenter of the drill: a cluster of real processes, the commands that its operator types, and what its logs hold. */
+import { BarnabasClient } from '@barnabas/client';
+import type { Consumer } from '@barnabas/client';
+import { setTimeout as sleep } from 'node:timers/promises';
+import path from 'node:path';
+import { ChaosCluster } from '../chaos/cluster.js';
+import { command } from '../../support/command.js';
+import type { LoggedRecord, Place, Position } from './judge.js';
+
+export interface SiteOptions {
+  readonly name: string;
+  readonly brokers: number;
+  readonly dataDir: string;
+  readonly onProblem: (problem: string) => void;
+}
+
+const TIMEOUT_MS = 300_000;
+const POLL_MS = 250;
+const REQUEST_TIMEOUT_MS = 10_000;
+
+export class Site {
+  readonly #clients = new Set<BarnabasClient>();
+
+  private constructor(
+    readonly name: string,
+    readonly cluster: ChaosCluster,
+  ) {}
+
+  static async start({ name, brokers, dataDir, onProblem }: SiteOptions): Promise<Site> {
+    const cluster = await ChaosCluster.start({
+      shape: { controllers: 1, brokers, gateways: 0 },
+      dataDir: path.join(dataDir, name),
+      set: {
+        'offsets.topic.num.partitions': 3,
+        'offsets.topic.replication.factor': brokers,
+        // The shortest: what is copied must outlast it.
+        'offsets.retention.minutes': 1,
+        'offsets.retention.check.interval.ms': 5_000,
+        'share.coordinator.state.topic.num.partitions': 3,
+        'share.coordinator.state.topic.replication.factor': brokers,
+        'transaction.state.log.num.partitions': 3,
+        'transaction.state.log.replication.factor': brokers,
+        'default.replication.factor': brokers,
+      },
+      logLevel: 'info',
+      onUnexpectedExit: (node, how) => onProblem(`${name}: ${node.name} ${how}`),
+    });
+    return new Site(name, cluster);
+  }
+
+  get bootstrap(): string {
+    return this.cluster
+      .of('broker')
+      .map(({ address }) => address)
+      .join(',');
+  }
+
+  get pids(): readonly number[] {
+    return this.cluster.nodes.flatMap(({ process }) => (process === undefined ? [] : [process.pid]));
+  }
+
+  client(clientId: string): BarnabasClient {
+    const client = new BarnabasClient({
+      bootstrap: this.bootstrap,
+      clientId,
+      requestTimeoutMs: REQUEST_TIMEOUT_MS,
+      defaultApiTimeoutMs: 3 * REQUEST_TIMEOUT_MS,
+    });
+    this.#clients.add(client);
+    return client;
+  }
+
+  async letGo(client: BarnabasClient, graceMs = 5_000): Promise<void> {
+    this.#clients.delete(client);
+    await client.close(graceMs);
+  }
+
+  /** What an operator types after `barnabas`. Prints it, and rejects if it fails. */
+  async run(words: readonly string[], isQuiet = false): Promise<string> {
+    const { code, out, err } = await command(words, { bootstrap: this.bootstrap });
+    if (!isQuiet)
+      console.log(`  ${this.name}$ barnabas ${words.join(' ')}\n${out.replace(/^(?=.)/gm, '    ')}`.trimEnd());
+    if (code !== 0) throw new Error(`barnabas ${words.join(' ')} ended with ${code}: ${err}`);
+    return out;
+  }
+
+  async json<T>(words: readonly string[]): Promise<T> {
+    return JSON.parse(await this.run([...words, '--json'], true)) as T;
+  }
+
+  /** Every record from the beginning to the end of now, or only those that are committed. */
+  async dump(topics: Readonly<Record<string, number>>, isolationLevel: 'read_committed' | 'read_uncommitted') {
+    const client = this.client('dump');
+    const consumer = client.consumer({ isolationLevel, fetchMaxWaitMs: 50 });
+    const places = placesOf(topics);
+    await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
+    const ends = await consumer.endOffsets(places);
+    const found: LoggedRecord[] = [];
+    const isOver = () => ends.every((end) => end.offset === 0 || positionOf(consumer, end) >= end.offset);
+    for (const deadline = performance.now() + TIMEOUT_MS; !isOver(); ) {
+      for (const { topic, partition, offset, timestamp, key, value } of await consumer.poll(POLL_MS)) {
+        found.push({
+          topic,
+          partition,
+          offset,
+          timestamp,
+          key: key?.toString() ?? null,
+          value: value?.toString() ?? '',
+        });
+      }
+      if (performance.now() > deadline) throw new Error(`${this.name} cannot be read to its end`);
+    }
+    await this.letGo(client);
+    return found.sort((one, other) => one.offset - other.offset);
+  }
+
+  async ends(topics: Readonly<Record<string, number>>): Promise<readonly Position[]> {
+    const client = this.client('ends');
+    const found = await client.admin().listOffsets(placesOf(topics).map((place) => ({ ...place, spec: 'latest' })));
+    await this.letGo(client);
+    return found;
+  }
+
+  async committed(groupId: string): Promise<readonly Position[]> {
+    const client = this.client('committed');
+    const found = await client.admin().listGroupOffsets(groupId);
+    await this.letGo(client);
+    return found;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#clients].map((client) => client.close(0)));
+    await this.cluster.close();
+  }
+}
+
+export function placesOf(topics: Readonly<Record<string, number>>) {
+  return Object.entries(topics).flatMap(([topic, partitions]) =>
+    Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
+  );
+}
+
+/** -1 while it is looked up. */
+export function positionOf(consumer: Consumer, place: Place): number {
+  try {
+    return consumer.position(place);
+  } catch {
+    return -1;
+  }
+}
+
+export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
+  for (const deadline = performance.now() + TIMEOUT_MS; !(await holds()); await sleep(POLL_MS)) {
+    if (performance.now() > deadline) throw new Error(`after ${TIMEOUT_MS / 1000} s still not so: ${what}`);
+  }
+}

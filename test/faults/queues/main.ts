@@ -1,0 +1,73 @@
+/**
+ * `npm run suite -- queues --minutes N --seed S`: workers in several languages share a queue, while workers, gateways and
+ * brokers are killed, paused and cut off; then everything is healed and what workers did is judged (judge.ts).
+ */
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { LANGUAGES, example, whyNot } from '../../support/examples.js';
+import type { Program } from '../../support/examples.js';
+import { chosen, endWith, withDataDirectory } from '../../support/long-run.js';
+import { QUEUE_FAULTS, run } from './run.js';
+
+const DIRECT = 'typescript';
+const HELP = `npm run suite -- queues [options]
+
+  --minutes N           how long faults go on (default 5)
+  --seed S              the plan of faults (default 1)
+  --faults a,b,c        only these (default all: ${QUEUE_FAULTS.join(', ')}); none for a run without
+  --workers N           (default 9)
+  --languages a,b,c     of the workers, in turn (default typescript,python,go; there is java, too)
+  --rate N              records a second (default 300)
+  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a good run)
+`;
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      minutes: { type: 'string', default: '5' },
+      seed: { type: 'string', default: '1' },
+      faults: { type: 'string', default: QUEUE_FAULTS.join(',') },
+      workers: { type: 'string', default: '9' },
+      languages: { type: 'string', default: 'typescript,python,go' },
+      rate: { type: 'string', default: '300' },
+      'data-dir': { type: 'string' },
+      help: { type: 'boolean', default: false },
+    },
+  });
+  if (values.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const kinds = chosen(values.faults, QUEUE_FAULTS, 'fault');
+  const faultMs = Number(values.minutes) * 60_000;
+  const programs = await programsOf(values.languages.split(','));
+  return withDataDirectory(values['data-dir'], 'queues', (dataDir) => {
+    const who = `${values.workers} workers (${[...programs.keys()].join(', ')})`;
+    console.log(`queues, seed ${values.seed}: ${who}, ${dataDir}`);
+    return run({
+      seed: Number(values.seed),
+      faultMs,
+      kinds,
+      programs,
+      dataDir,
+      workers: Number(values.workers),
+      recordsPerSecond: Number(values.rate),
+    });
+  });
+}
+
+async function programsOf(names: readonly string[]): Promise<ReadonlyMap<string, Program>> {
+  const programs = new Map<string, Program>();
+  for (const name of names) {
+    const language = LANGUAGES.find((known) => known === name);
+    if (language === undefined) throw new Error(`there is no worker in ${name}`);
+    const problem = language === DIRECT ? undefined : whyNot(language);
+    if (problem !== undefined) console.log(`${name} is left out: ${problem}`);
+    else if (language === DIRECT)
+      programs.set(name, { command: process.execPath, args: [path.join(__dirname, 'worker.js')], environment: {} });
+    else programs.set(name, await example(language, 'worker'));
+  }
+  return programs;
+}
+
+endWith(main);

@@ -1,0 +1,310 @@
+/**
+ * One run, from the start of the cluster to the verdict.
+ *
+ *   start -> send and work -> faults, one after another or over each other -> heal -> the queue is empty -> judge
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BarnabasClient } from '@barnabas/client';
+import { SeededRandom } from '@barnabas/common';
+import { SHARE_GROUP_STATE_TOPIC, coordinatorPartition } from '@barnabas/protocol';
+import { bringFaults, clock } from '../chaos/bring-faults.js';
+import { ChaosCluster } from '../chaos/cluster.js';
+import { begin, choose, kill, pause } from '../chaos/faults.js';
+import type { FaultContext, RunningFault } from '../chaos/faults.js';
+import { planFaults } from '../chaos/plan.js';
+import type { PlannedFault } from '../chaos/plan.js';
+import { tally, told } from '../chaos/tally.js';
+import type { Program } from '../../support/examples.js';
+import { Crew } from './crew.js';
+import { readFailures } from './failures.js';
+import { judge } from './judge.js';
+import type { Anomaly, Letter, QueueHistory, Sent, Trouble, Worked } from './judge.js';
+import { QUEUE_OPTIONS } from './options.js';
+import { readAll } from './read-all.js';
+import { Reminders } from './reminders.js';
+
+export const QUEUE_FAULTS = [
+  ...(['kill-worker', 'pause-worker', 'kill-coordinator', 'pause-coordinator'] as const),
+  ...(['kill-leader', 'stop-broker', 'kill-gateway', 'pause-broker', 'partition-followers', 'slow-link'] as const),
+] as const;
+export type QueueFault = (typeof QUEUE_FAULTS)[number];
+
+export interface RunOptions {
+  readonly seed: number;
+  readonly faultMs: number;
+  readonly kinds: readonly QueueFault[];
+  readonly programs: ReadonlyMap<string, Program>;
+  readonly workers: number;
+  readonly recordsPerSecond: number;
+  readonly dataDir: string;
+}
+
+const QUEUE = 'jobs';
+const DEAD = `${QUEUE}.dead`;
+const PARTITIONS = 6;
+const KEYS = 400;
+/** Every so many records one fails at every worker. */
+const BAD_EVERY = 50;
+/** Short, so that a run sees many elections; long enough for a busy machine, on which brokers would be fenced all the time. */
+const SETTINGS = {
+  'broker.session.timeout.ms': 6_000,
+  'broker.heartbeat.interval.ms': 1_000,
+  'controller.quorum.election.timeout.ms': 1_000,
+  'replica.lag.time.max.ms': 5_000,
+  'replica.socket.timeout.ms': 2_000,
+  'share.coordinator.state.topic.num.partitions': 3,
+  'log.retention.check.interval.ms': 1_000,
+  // Failed deliveries are counted in the whole of the coordinators' log: see failures.ts.
+  'log.cleaner.min.compaction.lag.ms': 86_400_000,
+};
+/** After a node serves again: streams that are opened again, locks that end. Metadata may come as late. */
+const AFTERMATH_MS = 15_000;
+const EMPTY_MS = 180_000;
+/** Then no more are sent for now: so a busy machine gets through them in the end. */
+const MOST_WAITING = 2_000;
+const CALM_MS = 60_000;
+const SHOWN = 20;
+
+export async function run(options: RunOptions): Promise<number> {
+  const problems: string[] = [];
+  const startedMs = performance.now();
+  const problem = (text: string): void => void problems.push(`${clock(startedMs)} ${text}`);
+  const cluster = await ChaosCluster.start({
+    shape: { controllers: 1, brokers: 3, gateways: 2 },
+    dataDir: options.dataDir,
+    set: SETTINGS,
+    logLevel: 'info',
+    onUnexpectedExit: (node, how) => problem(`${node.name} ${how}`),
+  });
+  const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'sender', requestTimeoutMs: 10_000 });
+  const theRun = new Run(options, cluster, client, problem);
+  try {
+    await theRun.run();
+  } finally {
+    await theRun.crew.close();
+    await client.close(0);
+    await cluster.close();
+  }
+  return theRun.judge(problems);
+}
+
+class Run {
+  readonly crew: Crew;
+  readonly #sent: Sent[] = [];
+  /** Records that wait for a worker. */
+  readonly #waiting = new Set<number>();
+  readonly #worked: Worked[] = [];
+  readonly #letters: Letter[] = [];
+  readonly #troubles: Trouble[] = [];
+  #failuresOf: QueueHistory['failuresOf'] = () => 0;
+  #faults: ReadonlyMap<QueueFault, number> = new Map();
+  #isSending = true;
+  #reminded: readonly Anomaly[] = [];
+
+  constructor(
+    private readonly options: RunOptions,
+    private readonly cluster: ChaosCluster,
+    private readonly client: BarnabasClient,
+    private readonly onProblem: (text: string) => void,
+  ) {
+    this.crew = new Crew({
+      programs: options.programs,
+      size: options.workers,
+      bootstrap: cluster.bootstrap,
+      queue: QUEUE,
+      logs: options.dataDir,
+      onProblem,
+      onWorked: (worked) => {
+        this.#worked.push(worked);
+        this.#waiting.delete(worked.number);
+      },
+    });
+  }
+
+  async run(): Promise<void> {
+    await this.client.admin().createTopics(
+      [QUEUE, DEAD].map((name) => ({
+        name,
+        partitions: PARTITIONS,
+        replicationFactor: 3,
+        configs: { 'min.insync.replicas': '2' },
+      })),
+    );
+    const queue = this.client.queue(QUEUE, QUEUE_OPTIONS);
+    // Workers in other languages have no settings of their own: these hold for the group.
+    const first = queue.consumer({ maxRecords: 1 });
+    while (first.lockDurationMs === 0) await sleep(20);
+    await first.close();
+    await this.#watchCoordinator();
+    this.crew.start();
+    const reminders = new Reminders(this.client);
+    await reminders.start();
+    const sending = this.#send();
+    await this.#bringFaults();
+    for (const { process } of this.cluster.nodes) process?.signal('SIGCONT');
+    await this.cluster.startAll();
+    this.#isSending = false;
+    await sending;
+    await this.#emptied();
+    await this.#readLetters();
+    this.#failuresOf = await readFailures(this.client, QUEUE);
+    this.#reminded = await reminders.end();
+  }
+
+  judge(problems: readonly string[]): number {
+    const [sent, worked, letters] = [this.#sent, this.#worked, this.#letters];
+    const { deliveryCountLimit } = QUEUE_OPTIONS;
+    const [troubles, failuresOf] = [this.#troubles, this.#failuresOf];
+    const history = { sent, worked, letters, troubles, failuresOf, deliveryCountLimit };
+    const anomalies = [...judge(history), ...this.#reminded];
+    console.log(`faults: ${told(this.#faults)}`);
+    console.log(`workers: ${this.crew.workers.map(({ name, lives }) => `${name} (${lives} processes)`).join(', ')}`);
+    for (const { kind, detail } of anomalies.slice(0, SHOWN)) console.log(`  ${kind}: ${detail}`);
+    for (const text of problems) console.log(`  problem: ${text}`);
+    const isGood = anomalies.length === 0 && problems.length === 0;
+    const again = worked.length - new Set(worked.map(({ number }) => number)).size;
+    console.log(
+      `${isGood ? 'GOOD' : `BAD (data and logs in ${this.options.dataDir})`}: ${sent.length} sent, ${sent.filter(({ offset }) => offset !== undefined).length} acknowledged, ${worked.length} worked on, ${again} of them again, ${letters.length} dead letters, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+    );
+    return isGood ? 0 : 1;
+  }
+
+  async #send(): Promise<void> {
+    const queue = this.client.queue(QUEUE, QUEUE_OPTIONS);
+    const pending = new Set<Promise<void>>();
+    const pauseMs = 1_000 / this.options.recordsPerSecond;
+    const startMs = performance.now();
+    for (let number = 0; this.#isSending; number++) {
+      const isBad = number % BAD_EVERY === BAD_EVERY - 1;
+      // Records that fail stand alone: the others of their key would wait for all their retries.
+      const key = isBad ? `bad ${number}` : `key ${number % KEYS}`;
+      const one: Sent = { number, key, isBad, offset: undefined };
+      this.#sent.push(one);
+      if (!isBad) this.#waiting.add(number);
+      const sending = queue.send({ key, value: isBad ? `bad ${number}` : String(number) }).then(
+        ({ partition, offset }) => void (one.offset = { partition, offset }),
+        () => void this.#waiting.delete(number),
+      );
+      pending.add(sending);
+      void sending.then(() => pending.delete(sending));
+      const aheadMs = number * pauseMs - (performance.now() - startMs);
+      if (aheadMs > 0) await sleep(aheadMs);
+      else if (pending.size > 1_000) await Promise.race(pending);
+      while (this.#isSending && this.#waiting.size > MOST_WAITING) await sleep(50);
+    }
+    await Promise.all(pending);
+  }
+
+  async #bringFaults(): Promise<void> {
+    const { options, cluster, client } = this;
+    const { seed, kinds, faultMs } = options;
+    const random = new SeededRandom(seed);
+    const context: FaultContext = {
+      cluster,
+      partitions: PARTITIONS,
+      disks: undefined,
+      leaderOf: (partition) => client.router.view.topic(QUEUE)?.partitions[partition]?.leader ?? -1,
+    };
+    this.#faults = await bringFaults({
+      plan: kinds.length === 0 ? [] : planFaults({ random, totalMs: faultMs, kinds }),
+      startedMs: performance.now(),
+      totalMs: faultMs,
+      calmMs: CALM_MS,
+      begin: (fault) => this.#begin(fault, context),
+      watch: () => {
+        const before = this.#worked.length;
+        return () => this.#worked.length > before;
+      },
+      figures: () => `${this.#sent.length} sent, ${this.#worked.length} worked on`,
+      onProblem: this.onProblem,
+    });
+  }
+
+  async #begin(fault: PlannedFault<QueueFault>, context: FaultContext): Promise<RunningFault | undefined> {
+    const { kind } = fault;
+    if (kind === 'kill-worker' || kind === 'pause-worker') return this.#hinder(kind, fault);
+    const trouble: Trouble = { fromMs: performance.now(), untilMs: Infinity };
+    this.#troubles.push(trouble);
+    const begun = await this.#beginAtNodes(fault, kind, context);
+    const over = (): void => void (trouble.untilMs = performance.now() + AFTERMATH_MS);
+    if (begun === undefined) over();
+    return begun && { victim: begun.victim, undo: () => begun.undo().finally(over) };
+  }
+
+  #beginAtNodes(
+    fault: PlannedFault<QueueFault>,
+    kind: Exclude<QueueFault, 'kill-worker' | 'pause-worker'>,
+    context: FaultContext,
+  ): Promise<RunningFault | undefined> {
+    if (kind === 'kill-coordinator') return kill(this.cluster, this.#coordinator());
+    if (kind === 'pause-coordinator') return Promise.resolve(pause([this.#coordinator()]));
+    return begin({ ...fault, kind }, context);
+  }
+
+  #hinder(kind: 'kill-worker' | 'pause-worker', fault: PlannedFault<QueueFault>): Promise<RunningFault | undefined> {
+    const worker = choose(
+      fault,
+      this.crew.workers.filter(({ isHindered }) => !isHindered),
+    );
+    if (worker === undefined) return Promise.resolve(undefined);
+    const { process } = worker;
+    worker.isHindered = true;
+    worker.signal(kind === 'kill-worker' ? 'SIGKILL' : 'SIGSTOP');
+    const undo = (): Promise<void> => {
+      if (kind === 'pause-worker') process?.kill('SIGCONT');
+      if (worker.process === process && kind === 'pause-worker') worker.isHindered = false;
+      return Promise.resolve();
+    };
+    return Promise.resolve({ victim: worker.name, undo });
+  }
+
+  #coordinator() {
+    return this.cluster.broker(this.#coordinating()?.leader ?? -1);
+  }
+
+  #coordinating() {
+    const topic = this.client.router.view.topic(SHARE_GROUP_STATE_TOPIC);
+    return topic?.partitions[coordinatorPartition(QUEUE, topic.partitions.length)];
+  }
+
+  /** On a busy machine brokers are fenced without a fault of this run, and the next coordinator knows no locks. */
+  async #watchCoordinator(): Promise<void> {
+    const { view } = this.client.router;
+    await view.ensureTopic(SHARE_GROUP_STATE_TOPIC, { timeoutMs: CALM_MS, allowAutoTopicCreation: false });
+    let epoch = this.#coordinating()?.leaderEpoch;
+    view.onChange(() => {
+      const now = this.#coordinating()?.leaderEpoch;
+      if (now === epoch) return;
+      epoch = now;
+      const atMs = performance.now();
+      this.#troubles.push({ fromMs: atMs - AFTERMATH_MS, untilMs: atMs + AFTERMATH_MS });
+    });
+  }
+
+  async #emptied(): Promise<void> {
+    const deadlineMs = performance.now() + EMPTY_MS;
+    for (;;) {
+      const [group] = await this.client
+        .admin()
+        .shareGroups()
+        .describe([QUEUE])
+        .catch(() => []);
+      const depth = group?.partitions.reduce((sum, one) => sum + Math.max(0, one.depth), 0) ?? -1;
+      const isKnown = group?.partitions.every((one) => one.depth >= 0) === true;
+      if (isKnown && depth === 0) return;
+      if (performance.now() > deadlineMs) {
+        this.onProblem(`${depth} records are left after ${EMPTY_MS / 1_000} s`);
+        return;
+      }
+      await sleep(200);
+    }
+  }
+
+  async #readLetters(): Promise<void> {
+    for await (const { value, headers } of readAll(this.client, DEAD)) {
+      const deliveries = headers.find(({ key }) => key === '__dlq.errors.delivery.count')?.value;
+      const number = Number((value?.toString() ?? '').replace('bad ', ''));
+      this.#letters.push({ number, deliveries: Number(deliveries?.toString()) });
+    }
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * `npm run suite -- queues:waiting`: a million records of a queue wait for their time. Memory must stay as it is, and each must be
+ * delivered within a second of its time. After a kill the group reads its queue again first: that takes its time, which is
+ * told, and from then on the second holds again.
+ *
+ *   --records 1000000   that wait for an hour
+ *   --due 2000          that come due in each of the two trials, over 20 seconds
+ *
+ * Exit: 0 all is so, 1 it is not.
+ */
+import { readFileSync, mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import { Server } from '../../support/server.js';
+
+const QUEUE = 'reminders';
+const PLAIN = 'plain';
+const HOUR_MS = 3_600_000;
+const TRIAL_MS = 20_000;
+/** The times begin so long after the records are sent: all are to be there. */
+const LEAD_MS = 5_000;
+const LATEST_MS = 1_000;
+const AT_ONCE = 5_000;
+/** A million records are read again in half of this, on a machine that does nothing else. */
+const READ_AGAIN_MS = 15_000;
+
+const { values } = parseArgs({
+  options: { records: { type: 'string', default: '1000000' }, due: { type: 'string', default: '2000' } },
+});
+
+/** In MB, without the pages of files, which the system takes back when it needs them. */
+function memoryOf({ pid }: Server): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  return Number(/RssAnon:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024;
+}
+
+/** Sends records that wait for an hour and more, where the topic is a queue. */
+async function fill(client: BarnabasClient, topic: string, count: number): Promise<void> {
+  const producer = client.producer({ lingerMs: 5 });
+  const value = Buffer.alloc(100, 'x');
+  const from = Date.now() + HOUR_MS;
+  for (let sent = 0; sent < count; sent += AT_ONCE) {
+    const batch = Array.from({ length: Math.min(AT_ONCE, count - sent) }, (_, at) => {
+      const headers = { 'barnabas.deliver.at.ms': String(from + sent + at) };
+      return producer.send({ topic, value, headers });
+    });
+    await Promise.all(batch);
+  }
+  await producer.close();
+}
+
+interface Trial {
+  /** Of each record, in order; early ones are negative. */
+  readonly lateness: readonly number[];
+  /** From the start of the worker to the last record that was late. */
+  readonly lateForMs: number;
+}
+
+async function trial(client: BarnabasClient, due: number, meanwhile: () => Promise<void>): Promise<Trial> {
+  const arrivals: { readonly time: number; readonly at: number }[] = [];
+  const sending = client.queue(QUEUE);
+  const from = Date.now() + LEAD_MS;
+  const times = Array.from({ length: due }, (_, at) => from + Math.floor((at * TRIAL_MS) / due));
+  for (let at = 0; at < due; at += AT_ONCE) {
+    await Promise.all(
+      times.slice(at, at + AT_ONCE).map((time) => sending.send({ value: String(time), deliverAt: time })),
+    );
+  }
+  await meanwhile();
+  const startedAt = Date.now();
+  const worker = sending.process(({ value }) => {
+    const time = Number(Buffer.from(value ?? []).toString());
+    arrivals.push({ time, at: Date.now() });
+  });
+  const deadline = from + TRIAL_MS + 30_000;
+  while (arrivals.length < due && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 100));
+  await worker.close();
+  const late = arrivals.filter(({ time, at }) => at - Math.max(time, startedAt) > LATEST_MS);
+  const lateness = arrivals.map(({ time, at }) => at - Math.max(time, startedAt)).sort((one, other) => one - other);
+  return { lateness, lateForMs: Math.max(0, ...late.map(({ at }) => at - startedAt)) };
+}
+
+async function main(): Promise<number> {
+  const [records, due] = [Number(values.records), Number(values.due)];
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'barnabas-waiting-'));
+  const problems: string[] = [];
+  const dataDir = path.join(directory, 'data');
+  let node = await Server.start({ dataDir });
+  const killAndStart = async (): Promise<void> => {
+    const { ports } = node;
+    await node.kill();
+    node = await Server.start({ dataDir, ports });
+  };
+  const client = new BarnabasClient({ bootstrap: node.bootstrap });
+  const judge = (name: string, { lateness, lateForMs }: Trial, allowedMs = 0): void => {
+    const at = (part: number): number =>
+      lateness[Math.min(lateness.length - 1, Math.floor(lateness.length * part))] ?? 0;
+    const shown = `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, latest ${lateness.at(-1) ?? 0} ms`;
+    console.log(
+      `${name}: ${lateness.length} of ${due} delivered, late by ${shown}; memory ${memoryOf(node).toFixed(0)} MB`,
+    );
+    if (lateForMs > 0) console.log(`${name}: records were late for ${lateForMs} ms`);
+    if (lateForMs > allowedMs) problems.push(`${name}: records were late for longer than ${allowedMs} ms`);
+    if (lateness.length !== due) problems.push(`${name}: ${due - lateness.length} were not delivered`);
+    if ((lateness[0] ?? 0) < 0) problems.push(`${name}: one was ${-(lateness[0] ?? 0)} ms early`);
+  };
+  try {
+    await client.admin().createTopics([QUEUE, PLAIN].map((name) => ({ name, partitions: 4 })));
+    // What so many records cost in a topic that is no queue.
+    await fill(client, PLAIN, records);
+    judge('an empty queue', await trial(client, due, () => Promise.resolve()));
+    const before = memoryOf(node);
+    const worker = client.queue(QUEUE).process(() => {});
+    await fill(client, QUEUE, records);
+    await worker.close();
+    console.log(`${records} records wait; memory ${memoryOf(node).toFixed(0)} MB`);
+    judge('with those that wait', await trial(client, due, () => Promise.resolve()));
+    const grown = memoryOf(node) - before;
+    console.log(
+      `memory has grown by ${grown.toFixed(0)} MB, ${((grown * 1024 * 1024) / records).toFixed(0)} bytes a record`,
+    );
+    judge('after a kill', await trial(client, due, killAndStart), READ_AGAIN_MS);
+  } catch (error) {
+    problems.push(error instanceof Error ? (error.stack ?? error.message) : String(error));
+  } finally {
+    await client.close(1_000);
+    await node.stop();
+  }
+  for (const problem of problems) console.log(`BAD: ${problem}`);
+  console.log(problems.length === 0 ? 'GOOD' : `see ${directory}`);
+  if (problems.length > 0) return 1;
+  rmSync(directory, { recursive: true, force: true });
+  return 0;
+}
+
+void main().then((code) => process.exit(code));

@@ -1,0 +1,173 @@
+/**
+ * Three controllers, three brokers and two gateways as real processes, each at the page's port on an address of its own,
+ * with the configuration that the page has given them so far.
+ *
+ * Invariant: of one kind of node, one at a time is down, and the next one follows when it has caught up.
+ */
+import { execFile } from 'node:child_process';
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import type { Admin } from '@barnabas/client';
+import { NodeProcess, program } from '../../support/node-process.js';
+
+const shell = promisify(execFile);
+
+export type Values = ReadonlyMap<string, string>;
+
+const ROLES = { c: 'controller', b: 'broker', g: 'gateway' } as const;
+export const CONTROLLERS = ['c1', 'c2', 'c3'];
+export const BROKERS = ['b1', 'b2', 'b3'];
+export const GATEWAYS = ['g1', 'g2'];
+const HOSTS = [...CONTROLLERS, ...BROKERS, ...GATEWAYS];
+const HOST = new RegExp(`\\b(${HOSTS.join('|')})\\b`, 'g');
+/** Of 127.0.0.0/8, and of this process alone. */
+const NETWORK = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 255}`;
+export const addressOf = (host: string): string => `${NETWORK}.${10 + HOSTS.indexOf(host)}`;
+export const NODE_ADDRESSES: readonly string[] = HOSTS.map(addressOf);
+
+const BASE = {
+  'cluster.id': 'rollout-rollout-rolloQ',
+  'controller.quorum.voters': CONTROLLERS.map((host, index) => `${index + 1}@${host}:7800`).join(','),
+  'default.replication.factor': '3',
+  'offsets.topic.num.partitions': '3',
+  'min.insync.replicas': '2',
+  'http.port': '0',
+  'broker.http.port': '0',
+  'controller.http.port': '0',
+  // Connections are made again and again, so that each state of the certificates is really used.
+  'barnabas.connections.max.age.ms': '30000',
+  'barnabas.connections.max.age.grace.ms': '10000',
+  'controller.listeners': 'CONTROLLER://c1:7800',
+  listeners: 'CLIENT://b1:7700',
+  'gateway.listeners': 'CLIENT://g1:7600',
+};
+const LOOK_MS = 200;
+const PATIENCE_MS = 300_000;
+
+/** Resolves when it is so. An error means: not yet. */
+export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
+  const deadline = performance.now() + PATIENCE_MS;
+  let last: unknown;
+  for (;;) {
+    try {
+      if (await holds()) return;
+    } catch (error) {
+      last = error;
+    }
+    if (performance.now() > deadline) throw new Error(`waited in vain: ${what}`, { cause: last });
+    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  }
+}
+
+export class Cluster {
+  readonly #processes = new Map<string, NodeProcess>();
+  readonly #environment: NodeJS.ProcessEnv;
+  #client: BarnabasClient | undefined;
+
+  constructor(readonly directory: string) {
+    mkdirSync(path.join(directory, 'bin'), { recursive: true });
+    const command = path.join(directory, 'bin', 'barnabas');
+    writeFileSync(command, `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`);
+    chmodSync(command, 0o755);
+    const searched = `${path.dirname(command)}:${process.env['PATH'] ?? ''}`;
+    this.#environment = { PATH: searched, HOME: directory, BARNABAS_BOOTSTRAP: `${addressOf('g1')}:7600` };
+  }
+
+  /** The page's hosts and folder are those of this run. */
+  here(text: string): string {
+    return text.replace(HOST, addressOf).replaceAll('/etc/barnabas', this.directory);
+  }
+
+  async start(config: Values): Promise<void> {
+    await Promise.all(CONTROLLERS.map((host) => this.#start(host, config)));
+    await Promise.all([...BROKERS, ...GATEWAYS].map((host) => this.#start(host, config)));
+  }
+
+  /** As a person does who administers the cluster by this configuration of a client. */
+  administer(client: Values): void {
+    const file = path.join(this.directory, 'admin.properties');
+    const lines = [...client].map(([key, value]) => `${key}=${value}`);
+    writeFileSync(file, `${lines.join('\n')}\n`, { mode: 0o600 });
+    if (client.has('security.protocol')) {
+      delete this.#environment['BARNABAS_BOOTSTRAP'];
+      this.#environment['BARNABAS_PROFILE'] = file;
+    }
+    const { 'bootstrap.servers': bootstrap = '', ...security } = Object.fromEntries(client);
+    const before = this.#client;
+    this.#client = new BarnabasClient({ bootstrap, security });
+    void before?.close();
+  }
+
+  async run(line: string): Promise<void> {
+    await shell('bash', ['-c', this.here(line)], { cwd: this.directory, env: this.#environment });
+  }
+
+  /** Restarts one node after another with this configuration. */
+  async roll(config: Values, sparesControllers: boolean): Promise<void> {
+    if (!sparesControllers) await this.#rollControllers(config);
+    for (const host of BROKERS) {
+      await this.#restart(host, config);
+      await until(`the replicas of ${host} are in sync`, async () => {
+        const topics = await this.#admin.listTopics({ internal: true, timeoutMs: 5_000 });
+        const partitions = topics.flatMap((topic) => topic.partitions);
+        return partitions.every(({ replicas, isr, leader }) => leader >= 0 && isr.length === replicas.length);
+      });
+    }
+    for (const host of GATEWAYS) await this.#restart(host, config);
+  }
+
+  /** The leader last. */
+  async #rollControllers(config: Values): Promise<void> {
+    const { leaderId } = await this.#admin.describeQuorum();
+    const isLeader = (host: string) => Number(host === `c${leaderId}`);
+    for (const host of [...CONTROLLERS].sort((one, other) => isLeader(one) - isLeader(other))) {
+      await this.#restart(host, config);
+      await until(`${host} has caught up`, async () => {
+        const { voters } = await this.#admin.describeQuorum({ timeoutMs: 5_000 });
+        return voters.length === CONTROLLERS.length && voters.every(({ lag }) => lag >= 0 && lag < 10);
+      });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#client?.close();
+    for (const node of this.#processes.values()) node.signal('SIGKILL');
+    await Promise.all([...this.#processes.values()].map(({ exited }) => exited));
+  }
+
+  logOf(host: string): string {
+    return path.join(this.directory, `${host}.log`);
+  }
+
+  get #admin(): Admin {
+    if (this.#client === undefined) throw new Error('the cluster has no administrator yet');
+    return this.#client.admin();
+  }
+
+  async #restart(host: string, config: Values): Promise<void> {
+    const code = await this.#processes.get(host)?.stop();
+    if (code !== 0) throw new Error(`${host} has ended with ${code}: see ${this.logOf(host)}`);
+    await this.#start(host, config);
+  }
+
+  async #start(host: string, config: Values): Promise<void> {
+    const file = path.join(this.directory, `${host}.yaml`);
+    const values = new Map([...Object.entries(BASE), ['node.id', host.slice(1)] as const, ...config]);
+    // The page shows the first node of each kind.
+    const own = (value: string) => this.here(value.replaceAll(`//${host.charAt(0)}1:`, `//${host}:`));
+    const lines = [...values].map(([key, value]) => `${key}: ${JSON.stringify(own(value))}`);
+    writeFileSync(file, `${lines.join('\n')}\n`);
+    const role = ROLES[host.charAt(0) as keyof typeof ROLES];
+    const node = new NodeProcess({
+      args: [
+        ...['start', '--role', role, '--config', file, '--data-dir', path.join(this.directory, host)],
+        ...['--json', '--stop-with-stdin', '--log-level', 'info'],
+      ],
+      logFile: this.logOf(host),
+    });
+    this.#processes.set(host, node);
+    await node.ready;
+  }
+}

@@ -1,0 +1,43 @@
+/** docs/security-rollout.md as data: what each of its steps adds to the nodes' configuration, and its commands. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+
+export interface Step {
+  readonly title: string;
+  /** Keys that nodes get in this step, or get another value for. */
+  readonly config: readonly (readonly [key: string, value: string])[];
+  /** What clients are configured with from this step on. */
+  readonly client: readonly (readonly [key: string, value: string])[];
+  readonly commands: readonly string[];
+  /** The configuration of this step concerns brokers and gateways alone. */
+  readonly sparesControllers: boolean;
+}
+
+/** What comes before the first step, and the steps. */
+export function readPage(): readonly Step[] {
+  const text = readFileSync(path.join(repository, 'docs/security-rollout.md'), 'utf8');
+  const steps = text.split(/^## /m).map((section): Step => {
+    const [title = ''] = section.split('\n', 1);
+    return {
+      title,
+      config: blocks(section, 'yaml').map((line) => pair(line, ': ')),
+      client: blocks(section, 'properties').map((line) => pair(line, '=')),
+      commands: blocks(section, 'sh'),
+      sparesControllers: section.includes('Controllers need no restart'),
+    };
+  });
+  return steps.filter(({ title }, index) => index === 0 || /^\d/.test(title));
+}
+
+/** The lines of all blocks of a language. */
+function blocks(section: string, language: string): readonly string[] {
+  const found = section.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\``, 'gm'));
+  return [...found].flatMap(([, block = '']) => block.trim().split('\n'));
+}
+
+function pair(line: string, separator: string): readonly [string, string] {
+  const at = line.indexOf(separator);
+  if (at < 1) throw new Error(`this line of the page says nothing: ${line}`);
+  return [line.slice(0, at), line.slice(at + separator.length)];
+}

@@ -1,0 +1,63 @@
+/** The input of a kills run, written at a steady rate, and the reading of what is committed in the end. */
+import type { BarnabasClient } from '@barnabas/client';
+import type { Random } from '@barnabas/common';
+import type { Pace } from '../chaos/pace.js';
+import type { Written, WrittenRecord } from './checker.js';
+import { INPUTS, OUTPUTS, PARTITIONS } from './topology.js';
+
+const WORDS = 200;
+const WORDS_A_LINE = 3;
+const KEYS = 20;
+
+/** Writes until the pace stops; resolves when everything is acknowledged. */
+export async function write(client: BarnabasClient, pace: Pace, random: Random): Promise<number> {
+  const producer = client.producer({ deliveryTimeoutMs: 600_000 });
+  const acknowledged: Promise<unknown>[] = [];
+  let written = 0;
+  while (pace.isRunning) {
+    for (let due = await pace.next(); due > 0; due--) {
+      written += 1;
+      const timestamp = Date.now();
+      const topic = INPUTS[written % INPUTS.length] ?? 'lines';
+      const record =
+        topic === 'lines'
+          ? { value: Array.from({ length: WORDS_A_LINE }, () => `w${random.below(WORDS)}`).join(' ') }
+          : { key: `k${random.below(KEYS)}`, value: `${topic[0]}${written}` };
+      acknowledged.push(producer.send({ topic, timestamp, ...record }));
+    }
+  }
+  await Promise.all(acknowledged);
+  await producer.close();
+  return written;
+}
+
+export async function readCommitted(client: BarnabasClient): Promise<Written> {
+  const [lines, clicks, views, counts, pairs] = await Promise.all(
+    [...INPUTS, ...OUTPUTS].map((topic) => readTopic(client, topic)),
+  );
+  return { lines: lines ?? [], clicks: clicks ?? [], views: views ?? [], counts: counts ?? [], pairs: pairs ?? [] };
+}
+
+async function readTopic(client: BarnabasClient, topic: string): Promise<readonly WrittenRecord[]> {
+  const consumer = client.consumer({ isolationLevel: 'read_committed' });
+  const all = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
+  const ends = await consumer.endOffsets(all);
+  await consumer.assign(all.map((partition) => ({ ...partition, position: 'earliest' })));
+  const found: WrittenRecord[] = [];
+  // Markers of transactions move the position and bring no record.
+  const isRead = () => all.every((partition, index) => positionOf(partition) >= (ends[index]?.offset ?? 0));
+  const positionOf = (partition: { topic: string; partition: number }) => {
+    try {
+      return consumer.position(partition);
+    } catch {
+      return -1;
+    }
+  };
+  while (!isRead()) {
+    for (const { key, value, timestamp } of await consumer.poll(100)) {
+      found.push({ key: String(key ?? ''), value: String(value ?? ''), timestamp });
+    }
+  }
+  await consumer.close();
+  return found;
+}

@@ -1,0 +1,233 @@
+/**
+ * `npm run suite -- streams --minutes N --seed S`: instances of a streams application count words and join two streams, exactly
+ * once, while instances and brokers are killed. Then what they wrote is compared with the result computed in one go, and
+ * the instances are restarted one by one, which must move no state. Exit: 0 all is right, 1 it is not; data and logs stay.
+ */
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import { SeededRandom } from '@barnabas/common';
+import { ChaosCluster } from '../chaos/cluster.js';
+import { Pace } from '../chaos/pace.js';
+import { describe, planFaults } from '../chaos/plan.js';
+import { endWith } from '../../support/long-run.js';
+import { compare } from './checker.js';
+import type { Anomaly } from './checker.js';
+import { bring, KILL_KINDS, KILLS } from './faults.js';
+import type { KillKind } from './faults.js';
+import { Instance } from './instance.js';
+import { readCommitted, write } from './load.js';
+import { APPLICATION, INPUTS, OUTPUTS, PARTITIONS, WINDOW_MS } from './topology.js';
+
+const HELP = `npm run suite -- streams [options]
+
+  --minutes N           how long faults go on (default 5)
+  --seed S              the plan of faults (default 1)
+  --faults a,b,c        only these (default all); --faults none for a run without
+  --instances N         (default 3)
+  --threads N           of each instance (default 1)
+  --standbys N          copies of each task's state (default 0)
+  --rate N              records a second (default 300)
+  --guarantee G         exactly_once_v2 (default), or at_least_once, which the comparison must find out
+  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a good run)
+
+faults:
+${KILL_KINDS.map((kind) => `  ${kind.padEnd(22)}${KILLS[kind]}`).join('\n')}
+`;
+const SESSION_MS = 10_000;
+/** Short, so that a run sees many elections and rebalances, and not so short that a busy machine brings its own. */
+const SETTINGS = {
+  'broker.session.timeout.ms': 6_000,
+  'broker.heartbeat.interval.ms': 1_000,
+  'replica.lag.time.max.ms': 10_000,
+  'replica.socket.timeout.ms': 5_000,
+  'min.insync.replicas': 2,
+  'default.replication.factor': 3,
+  'offsets.topic.num.partitions': 4,
+  'transaction.state.log.num.partitions': 4,
+  'group.consumer.session.timeout.ms': SESSION_MS,
+  'group.consumer.heartbeat.interval.ms': 2_000,
+};
+const SETTLE_MS = 180_000;
+const SHOWN = 20;
+
+const { values } = parseArgs({
+  options: {
+    minutes: { type: 'string', default: '5' },
+    seed: { type: 'string', default: '1' },
+    faults: { type: 'string', default: KILL_KINDS.join(',') },
+    instances: { type: 'string', default: '3' },
+    threads: { type: 'string', default: '1' },
+    standbys: { type: 'string', default: '0' },
+    rate: { type: 'string', default: '300' },
+    guarantee: { type: 'string', default: 'exactly_once_v2' },
+    'data-dir': { type: 'string' },
+    help: { type: 'boolean', default: false },
+  },
+});
+const beganMs = performance.now();
+const log = (text: string) =>
+  console.log(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(7)} s  ${text}`);
+const problems: string[] = [];
+function problem(text: string): void {
+  problems.push(text);
+  log(`PROBLEM: ${text}`);
+}
+
+/** False after SETTLE_MS. */
+async function until(isSo: () => Promise<boolean>): Promise<boolean> {
+  for (const endMs = performance.now() + SETTLE_MS; performance.now() < endMs; await sleep(50)) {
+    if (await isSo()) return true;
+  }
+  return false;
+}
+
+async function run(directory: string): Promise<void> {
+  const random = new SeededRandom(Number(values.seed));
+  const cluster = await ChaosCluster.start({
+    shape: { controllers: 1, brokers: 3, gateways: 1 },
+    dataDir: directory,
+    set: SETTINGS,
+    logLevel: 'info',
+    isDirect: true,
+    onUnexpectedExit: ({ name }, how) => problem(`${name} ${how}`),
+  });
+  const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'kills' });
+  const instances = Array.from(
+    { length: Number(values.instances) },
+    (_, index) =>
+      new Instance({
+        name: `instance-${index + 1}`,
+        bootstrap: cluster.bootstrap,
+        directory,
+        guarantee: values.guarantee,
+        threads: Number(values.threads),
+        standbys: Number(values.standbys),
+        onUnexpectedExit: problem,
+      }),
+  );
+  try {
+    await client.admin().createTopics([...INPUTS, ...OUTPUTS].map((name) => ({ name, partitions: PARTITIONS })));
+    for (const instance of instances) instance.start(false);
+    await settled(instances);
+    const pace = new Pace(Number(values.rate));
+    const writing = write(client, pace, random);
+    await breakThings(instances, cluster, random);
+    await settled(instances);
+    await restartOneByOne(instances, client);
+    pace.stop();
+    log(`${await writing} records are written`);
+    for (const { kind, detail } of await finalAnomalies(client)) problem(`${kind}: ${detail}`);
+  } finally {
+    await Promise.all(instances.map((instance) => instance.end('SIGKILL')));
+    await client.close(1_000);
+    await cluster.close();
+  }
+}
+
+async function breakThings(instances: readonly Instance[], cluster: ChaosCluster, random: SeededRandom): Promise<void> {
+  const kinds = values.faults === 'none' ? [] : (values.faults.split(',') as KillKind[]);
+  const totalMs = Number(values.minutes) * 60_000;
+  const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds });
+  const startMs = performance.now();
+  for (const fault of plan) {
+    await sleep(Math.max(0, startMs + fault.atMs - performance.now()));
+    log(describe(fault));
+    await bring(fault, instances, cluster);
+  }
+  await sleep(Math.max(0, startMs + totalMs - performance.now()));
+  log(`${plan.length} faults are over`);
+}
+
+async function settled(instances: readonly Instance[]): Promise<void> {
+  if (await until(async () => instances.every(({ state }) => state === 'RUNNING'))) return;
+  problem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
+}
+
+/** Static members that come back in time have their tasks and state again, and the others hear of nothing. */
+async function restartOneByOne(instances: readonly Instance[], client: BarnabasClient): Promise<void> {
+  for (const instance of instances) await instance.end('SIGTERM');
+  for (const instance of instances) instance.start(true);
+  const members = instances.length * Number(values.threads);
+  const before = await division(client, members);
+  // Their state may still be on its way to the instances.
+  const restored = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
+  await until(async () => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING'));
+  for (const instance of instances) {
+    const wasMs = performance.now();
+    await instance.end('SIGTERM');
+    instance.start(true);
+    if (!(await until(async () => instance.state === 'RUNNING' && instance.restored.size > 0))) {
+      problem(`${instance.name} does not run after a restart`);
+    }
+    const tookMs = Math.round(performance.now() - wasMs);
+    // Behind the last change there is the marker of its transaction.
+    const read = [...instance.restored].filter(([, offsets]) => offsets > 2);
+    log(`${instance.name} was restarted in ${tookMs} ms and had to restore ${read.length} tasks`);
+    // The group waits for it no longer than that.
+    if (read.length > 0 && tookMs < SESSION_MS) {
+      problem(`${instance.name} had to restore ${read.map(([task, n]) => `${task}: ${n}`).join(', ')}`);
+    }
+  }
+  const after = await division(client, members);
+  if (after !== before) problem(`partitions have moved: ${before}; now ${after}`);
+  else log(`no partition has moved: ${after}`);
+}
+
+/** Partitions by instance, once each has its share. */
+async function division(client: BarnabasClient, members: number): Promise<string> {
+  let found = '';
+  await until(async () => {
+    const [group] = await client.admin().describeGroups([APPLICATION]);
+    const shares = (group?.members ?? []).map(({ instanceId, assignment }) => {
+      const partitions = [...new Set(assignment.map(({ partition }) => partition))].sort();
+      return { text: `${instanceId} ${partitions.join(' ')}`, size: partitions.length };
+    });
+    found = shares
+      .map(({ text }) => text)
+      .sort()
+      .join(', ');
+    // Tasks whose state is still copied are where they were.
+    const sizes = shares.map(({ size }) => size);
+    return group?.state === 'Stable' && sizes.length === members && Math.max(...sizes) - Math.min(...sizes) <= 1;
+  });
+  return found;
+}
+
+/** When nothing is wrong, or nothing changes any more. */
+async function finalAnomalies(client: BarnabasClient): Promise<readonly Anomaly[]> {
+  let anomalies: readonly Anomaly[] = [];
+  let outputs = -1;
+  for (let quietSince = performance.now(); performance.now() - quietSince < 30_000; await sleep(1_000)) {
+    const written = await readCommitted(client);
+    anomalies = compare(written, WINDOW_MS);
+    if (anomalies.length === 0) {
+      log(`${written.counts.length} updates of counts and ${written.pairs.length} pairs are right`);
+      return [];
+    }
+    const now = written.counts.length + written.pairs.length;
+    if (now !== outputs) quietSince = performance.now();
+    outputs = now;
+  }
+  if (anomalies.length > SHOWN) problem(`${anomalies.length} anomalies; the first are`);
+  return anomalies.slice(0, SHOWN);
+}
+
+async function main(): Promise<number> {
+  if (values.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const directory = values['data-dir'] ?? mkdtempSync(path.join(os.tmpdir(), 'barnabas-streams-'));
+  mkdirSync(directory, { recursive: true });
+  log(`seed ${values.seed}, ${values.minutes} minutes, ${values.guarantee}, data in ${directory}`);
+  await run(directory);
+  if (problems.length === 0 && values['data-dir'] === undefined) rmSync(directory, { recursive: true, force: true });
+  log(problems.length === 0 ? 'GOOD' : `BAD: ${problems.length} problems; data and logs are in ${directory}`);
+  return problems.length === 0 ? 0 : 1;
+}
+
+endWith(main);

@@ -1,0 +1,62 @@
+/**
+ * Uses the console as people do, in a real browser, on a node with passwords and access rules:
+ *
+ *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000] [--first-page-ms 1000]
+ *
+ * --screenshots writes those of docs/console.md. Exit: 0 all is well, 1 it is not; then a picture of the page is kept.
+ */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { startBrowser } from './browser.js';
+import { startCluster } from './cluster.js';
+import { Visitor } from './visitor.js';
+import { STEPS } from './steps.js';
+
+const IMAGES = path.join(__dirname, '../../../../docs/images');
+
+async function main(): Promise<number> {
+  const { values } = parseArgs({
+    options: {
+      screenshots: { type: 'boolean', default: false },
+      topics: { type: 'string', default: '1000' },
+      records: { type: 'string', default: '100000' },
+      'first-page-ms': { type: 'string', default: '1000' },
+    },
+  });
+  const browser = await startBrowser();
+  const records = Number(values.records);
+  const cluster = await startCluster(records);
+  const visitor = await Visitor.open(browser, cluster.url, values.screenshots ? IMAGES : undefined);
+  const settings = { topics: Number(values.topics), records, firstPageMs: Number(values['first-page-ms']) };
+  let failures = 0;
+  try {
+    for (const [name, step] of Object.entries(STEPS)) {
+      const began = performance.now();
+      try {
+        await step({ visitor, browser, cluster, settings });
+        visitor.check();
+        console.log(`ok      ${name} (${Math.round(performance.now() - began)} ms)`);
+      } catch (error) {
+        failures += 1;
+        const picture = path.join(mkdtempSync(path.join(tmpdir(), 'barnabas-console-')), 'page.png');
+        await visitor.page.screenshot({ path: picture }).catch(() => {});
+        const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+        console.log(`FAILED  ${name}\n${text}\nThe page is in ${picture}`);
+      }
+    }
+    return failures === 0 ? 0 : 1;
+  } finally {
+    await browser.close();
+    await cluster.close();
+  }
+}
+
+main().then(
+  (code) => process.exit(code),
+  (error: unknown) => {
+    console.error(error);
+    process.exit(1);
+  },
+);

@@ -1,0 +1,132 @@
+/** The chart as Helm renders it, and a Kubernetes API server that takes the result. */
+import { spawnSync } from 'node:child_process';
+import path from 'node:path';
+import { parseAllDocuments } from 'yaml';
+import { repository } from '../../support/node-process.js';
+import type { ApiServer } from './api-server.js';
+
+export interface Manifest {
+  readonly apiVersion: string;
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly labels?: object; readonly annotations?: object };
+  readonly spec?: {
+    readonly template?: {
+      readonly metadata?: { readonly annotations?: Readonly<Record<string, string>> };
+      readonly spec: {
+        readonly volumes?: readonly object[];
+        readonly containers?: readonly { readonly command?: readonly string[] }[];
+      };
+    };
+    readonly volumeClaimTemplates?: readonly { readonly metadata: { readonly name: string } }[];
+  };
+}
+
+export const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/k8s/helm')].find(
+  (one) => one !== undefined && spawnSync(one, ['version']).status === 0,
+);
+
+interface RenderOptions {
+  /** Its folder. */
+  readonly chart?: string;
+  /** Of a server that the chart may ask what runs, as `helm upgrade` lets it. */
+  readonly kubeconfig?: string;
+}
+
+export function render(
+  namespace: string,
+  values: readonly string[],
+  { chart = 'k8s/chart', kubeconfig }: RenderOptions = {},
+): readonly Manifest[] {
+  const given = values.flatMap((value) =>
+    value.startsWith('@') ? ['--values', `k8s/examples/${value.slice(1)}`] : ['--set', value],
+  );
+  const server = kubeconfig === undefined ? [] : ['--dry-run=server', '--kubeconfig', kubeconfig];
+  const place = ['--namespace', namespace, '--kube-version', '1.34.0', ...server];
+  const args = ['template', 'barnabas', chart, ...place, ...given];
+  const { status, stdout, stderr } = spawnSync(helm ?? '', args, { cwd: repository, encoding: 'utf8' });
+  if (status !== 0) throw new Error(stderr);
+  const all = parseAllDocuments(stdout).map((document) => document.toJS() as Manifest | null);
+  // Kinds of operators (cert-manager, Prometheus) are not known to Kubernetes itself.
+  return all
+    .filter((one) => one !== null)
+    .filter(({ apiVersion }) => /^(v1|\w+\/v\d|[a-z.]+\.k8s\.io\/\w+)$/.test(apiVersion));
+}
+
+const annotationsOf = ({ metadata }: Manifest) => (metadata.annotations ?? {}) as Readonly<Record<string, string>>;
+
+export class Cluster {
+  readonly #resources = new Map<string, string>();
+
+  constructor(private readonly server: ApiServer) {}
+
+  async namespace(name: string): Promise<void> {
+    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
+    const body = { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } };
+    const { status, body: answer } = await this.server.request('POST', '/api/v1/namespaces', JSON.stringify(body));
+    if (status !== 201) throw new Error(`namespace ${name}: ${answer.message}`);
+  }
+
+  /** What the server refuses of them. */
+  async apply(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
+    const refused: string[] = [];
+    for (const manifest of manifests) {
+      const { kind, metadata, apiVersion } = manifest;
+      const object = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
+      const url = `${object}?fieldManager=helm&force=true`;
+      // Helm makes hooks anew.
+      if (annotationsOf(manifest)['helm.sh/hook'] !== undefined) {
+        await this.server.request('DELETE', `${object}?gracePeriodSeconds=0`);
+      }
+      const { status, body } = await this.server.request(
+        'PATCH',
+        url,
+        JSON.stringify(manifest),
+        'application/apply-patch+yaml',
+      );
+      if (status > 201) refused.push(`${kind} ${metadata.name}: ${body.message}`);
+      refused.push(...(await this.#admit(namespace, manifest)));
+    }
+    return refused;
+  }
+
+  /** As `helm uninstall` does it. What the server refuses of it. */
+  async remove(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
+    const refused: string[] = [];
+    for (const manifest of manifests) {
+      if (annotationsOf(manifest)['helm.sh/resource-policy'] === 'keep') continue;
+      const { kind, metadata, apiVersion } = manifest;
+      const url = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
+      const { status, body } = await this.server.request('DELETE', url);
+      if (status > 202) refused.push(`${kind} ${metadata.name}: ${body.message}`);
+    }
+    return refused;
+  }
+
+  /** A pod of its template, which its controller would make. */
+  async #admit(namespace: string, { kind, metadata, spec }: Manifest): Promise<string[]> {
+    if (spec?.template === undefined) return [];
+    const claims = (spec.volumeClaimTemplates ?? []).map(({ metadata: { name } }) => ({ name, emptyDir: {} }));
+    const { metadata: given, spec: pod } = spec.template;
+    const body = {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { ...given, name: `${metadata.name}-0` },
+      spec: { ...pod, volumes: [...(pod.volumes ?? []), ...claims] },
+    };
+    const url = `/api/v1/namespaces/${namespace}/pods?dryRun=All`;
+    const { status, body: answer } = await this.server.request('POST', url, JSON.stringify(body));
+    return status === 201 ? [] : [`pod of ${kind} ${metadata.name}: ${answer.message}`];
+  }
+
+  async #urlOf(apiVersion: string, kind: string, namespace: string): Promise<string> {
+    const root = apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}`;
+    if (!this.#resources.has(`${root} ${kind}`)) {
+      const { body } = await this.server.request('GET', root);
+      for (const one of body.resources ?? []) {
+        if (!one.name.includes('/')) this.#resources.set(`${root} ${one.kind}`, one.name);
+      }
+    }
+    const isOfCluster = kind.startsWith('Cluster') || kind === 'CustomResourceDefinition';
+    return `${root}${isOfCluster ? '' : `/namespaces/${namespace}`}/${this.#resources.get(`${root} ${kind}`)}`;
+  }
+}

@@ -1,0 +1,45 @@
+/** The image's entry point, with a stand-in for Node that shows what it is given. */
+import { spawnSync } from 'node:child_process';
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(path.join(tmpdir(), 'barnabas-entry-'));
+  write('node', '#!/bin/sh\necho "$*|$NODE_OPTIONS|${BARNABAS_PROFILE:-}"\n');
+  chmodSync(path.join(directory, 'node'), 0o755);
+  write('client.sh', 'export BARNABAS_PROFILE=/of/the/pod\n');
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const write = (name: string, text: string): void => writeFileSync(path.join(directory, name), text);
+
+function run(args: readonly string[], more: Readonly<Record<string, string>> = {}): string {
+  const env = {
+    PATH: `${directory}:${process.env['PATH'] ?? ''}`,
+    CLIENT_FILE: path.join(directory, 'client.sh'),
+    CGROUP_DIR: directory,
+    PROGRAM: 'bin.js',
+    NODE_OPTIONS: '',
+  };
+  const { stdout } = spawnSync('sh', [path.join(repository, 'k8s/barnabas.sh'), ...args], { env: { ...env, ...more } });
+  return stdout.toString().trim();
+}
+
+test('a node has half of the memory of its container as heap, unless the operator has given it another', () => {
+  expect(run(['start'])).toBe('bin.js start||');
+  write('memory.max', 'max\n');
+  expect(run(['start'])).toBe('bin.js start||');
+  write('memory.max', `${16 * 2 ** 30}\n`);
+  expect(run(['start'])).toBe('bin.js start|--max-old-space-size=8192|');
+  const own = '--max-old-space-size=100';
+  expect(run(['start'], { NODE_OPTIONS: own })).toBe(`bin.js start|${own}|`);
+  expect(run(['start'], { BARNABAS_BARNABAS_BROKERS_PER_MACHINE: '2' })).toBe('bin.js start||');
+});
+
+test('a command in a pod of the chart reaches its cluster, unless another is named', () => {
+  expect(run(['topics', 'list'])).toBe('bin.js topics list||/of/the/pod');
+  expect(run(['topics', 'list'], { BARNABAS_BOOTSTRAP: 'a:1' })).toBe('bin.js topics list||');
+});

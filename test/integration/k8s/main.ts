@@ -1,0 +1,175 @@
+/**
+ * `npm run suite -- k8s:server`: what the chart renders, judged by a real API server: the manifests and the examples are created,
+ * releases are upgraded from one set of values to another, and pods are admitted under the restricted Pod Security
+ * Standard. Nothing runs: there are no machines. Needs Helm, and micromamba or Go, with which the first run builds the
+ * server in some minutes.
+ *
+ *   --install         only fetches or builds the server
+ *   --from REVISION   a release of the chart of that revision is upgraded to today's, too (default: the last tag)
+ */
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { repository } from '../../support/node-process.js';
+import { ApiServer, serverPrograms } from './api-server.js';
+import { Cluster, helm, render } from './chart.js';
+import type { Manifest } from './chart.js';
+
+const SECURE = ['tls.enabled=true', 'tls.secretName=tls', 'auth.enabled=true', 'auth.secretName=users'];
+
+/** From the first values to the others, one after another. */
+const UPGRADES: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  cluster: [
+    [],
+    ['broker.replicas=5', 'gateway.replicas=4', 'config.log\\.retention\\.hours=24'],
+    ['broker.rackFromNodeLabel=topology.kubernetes.io/zone', 'broker.resources.limits.memory=8Gi'],
+    ['broker.external.enabled=true', 'broker.external.domain=example.com', 'networkPolicy.enabled=true'],
+    ['kafka.enabled=true', 'postgres.enabled=true', 'networkPolicy.enabled=true'],
+    [],
+  ],
+  production: [['@production.yaml'], ['@production.yaml', 'broker.replicas=7'], ['@production.yaml']],
+  'one-node': [['@one-node.yaml']],
+  'local-disks': [['@local-disks.yaml']],
+  operator: [
+    ['operator.enabled=true'],
+    ['operator.enabled=true', 'operator.replicas=2', 'networkPolicy.enabled=true'],
+    [...SECURE, 'operator.enabled=true', 'auth.certificates.enabled=true', 'kafka.enabled=true'],
+  ],
+  development: [['mode=development'], ['mode=development', 'development.resources.limits.memory=4Gi']],
+};
+/** Kubernetes does not let claims of a StatefulSet change: k8s/README.md has the way round. */
+const REFUSED = [
+  { from: [], to: ['broker.storage=100Gi'] },
+  { from: [], to: ['broker.disks=2'] },
+];
+
+const git = (...args: string[]): string => spawnSync('git', args, { cwd: repository, encoding: 'utf8' }).stdout.trim();
+
+/** The chart of an earlier revision, in a folder of its own. */
+function chartOf(revision: string, directory: string): string {
+  const folder = path.join(directory, 'earlier');
+  for (const file of git('ls-tree', '-r', '--name-only', revision, 'k8s/chart').split('\n')) {
+    const target = path.join(folder, file);
+    fs.mkdirSync(path.dirname(target), { recursive: true });
+    fs.writeFileSync(target, `${git('show', `${revision}:${file}`)}\n`);
+  }
+  return path.join(folder, 'k8s', 'chart');
+}
+
+/** What the chart does by what it finds running. Returns what is wrong. */
+async function lookUp(server: ApiServer, cluster: Cluster, directory: string): Promise<string[]> {
+  const namespace = 'looked-up';
+  const problems: string[] = [];
+  const kubeconfig = server.kubeconfig(directory);
+  const rendered = (replicas: number) => render(namespace, [...SECURE, `broker.replicas=${replicas}`], { kubeconfig });
+  const versionsOf = (manifests: readonly Manifest[]) =>
+    manifests.flatMap(({ metadata, spec }) => {
+      const version = spec?.template?.metadata?.annotations?.['barnabas.internal/secrets'];
+      return version === undefined ? [] : [`${metadata.name} ${version}`];
+    });
+  const jobsOf = (manifests: readonly Manifest[]) =>
+    manifests
+      .filter(({ kind }) => kind === 'Job')
+      .map(({ spec }) => spec?.template?.spec.containers?.[0]?.command?.slice(4).join(' '))
+      .sort()
+      .join(', ');
+  const expect = (what: string, isSo: boolean, found: unknown): void => {
+    console.log(`${isSo ? 'ok' : 'FAILED'}: ${what}`);
+    if (!isSo) problems.push(`${what}: ${JSON.stringify(found)}`);
+  };
+
+  await cluster.namespace(namespace);
+  const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'users' } };
+  await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:a' } } as Manifest]);
+  const before = rendered(5);
+  await cluster.apply(namespace, before);
+  const names = versionsOf(before).map((one) => one.split(' ')[0]);
+  expect('pods that read users have the version of their Secret', names.length === 2, names);
+  expect('nothing restarts without a change', versionsOf(rendered(5)).join() === versionsOf(before).join(), before);
+  await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:b' } } as Manifest]);
+  const after = versionsOf(rendered(5));
+  expect(
+    'a changed password restarts them',
+    after.length === 2 && after.every((one) => !versionsOf(before).includes(one)),
+    after,
+  );
+
+  const shrunk = rendered(3);
+  expect('brokers that go are emptied and forgotten', jobsOf(shrunk) === '3 4 empty 1, 3 4 forget 1', jobsOf(shrunk));
+  // That did not end in time: Helm leaves it.
+  await cluster.apply(
+    namespace,
+    shrunk.filter(({ metadata }) => metadata.name === 'barnabas-broker-empty'),
+  );
+  expect('the same upgrade goes on', jobsOf(rendered(3)) === jobsOf(shrunk), jobsOf(rendered(3)));
+  expect('another keeps them after all', jobsOf(rendered(5)) === '3 4 keep 1', jobsOf(rendered(5)));
+  expect('or some', jobsOf(rendered(4)) === '3 3 keep 1, 4 4 empty 1, 4 4 forget 1', jobsOf(rendered(4)));
+  return problems;
+}
+
+async function main(): Promise<number> {
+  const { values: options } = parseArgs({ options: { from: { type: 'string' }, install: { type: 'boolean' } } });
+  if (options.install === true) {
+    serverPrograms();
+    return 0;
+  }
+  const earlier = options.from ?? git('describe', '--tags', '--abbrev=0');
+  if (helm === undefined) throw new Error('Helm is needed: run "node scripts/k8s.mjs", which builds it, or set HELM');
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-k8s-'));
+  const server = await ApiServer.start(directory);
+  const problems: string[] = [];
+  try {
+    const cluster = new Cluster(server);
+    for (const [namespace, steps] of Object.entries(UPGRADES)) {
+      await cluster.namespace(namespace);
+      for (const values of steps) {
+        const manifests = render(namespace, values);
+        const refused = await cluster.apply(namespace, manifests);
+        console.log(
+          `${namespace}, ${values.join(' ') || 'defaults'}: ${manifests.length} objects, ${refused.length} refused`,
+        );
+        problems.push(...refused.map((one) => `${namespace}: ${one}`));
+      }
+    }
+    if (earlier !== '') {
+      const more = ['operator.enabled=true', 'operator.customResources=false', 'connect.enabled=true'];
+      await cluster.namespace('earlier');
+      for (const chart of [chartOf(earlier, directory), undefined]) {
+        const manifests = render('earlier', more, chart === undefined ? {} : { chart });
+        const refused = await cluster.apply('earlier', manifests);
+        console.log(
+          `${chart === undefined ? 'today' : earlier}: ${manifests.length} objects, ${refused.length} refused`,
+        );
+        problems.push(...refused.map((one) => `from ${earlier}: ${one}`));
+      }
+      const left = await cluster.remove('earlier', render('earlier', more));
+      console.log(`uninstalled: ${left.length} refused`);
+      problems.push(...left);
+    }
+    problems.push(...(await lookUp(server, cluster, directory)));
+    for (const [index, { from, to }] of REFUSED.entries()) {
+      const namespace = `refused-${index}`;
+      await cluster.namespace(namespace);
+      await cluster.apply(namespace, render(namespace, from));
+      const refused = await cluster.apply(namespace, render(namespace, to));
+      console.log(`${to.join(' ')} for a release that runs: ${refused.length} refused`);
+      if (refused.length === 0) problems.push(`${to.join(' ')} is taken, against what k8s/README.md says`);
+    }
+  } finally {
+    await server.stop();
+  }
+  for (const problem of problems) console.error(problem);
+  if (problems.length === 0) fs.rmSync(directory, { recursive: true, force: true });
+  else console.error(`logs: ${directory}`);
+  return problems.length === 0 ? 0 : 1;
+}
+
+void main().then(
+  (code) => process.exit(code),
+  (error: unknown) => {
+    console.error(error);
+    process.exit(2);
+  },
+);

@@ -1,0 +1,396 @@
+/**
+ * `npm run suite -- k8s:operator`: the operator as the chart installs it, with the rights that the chart gives it, between a real
+ * API server of Kubernetes and a real node whose clients log in. Each step says what must become true, and waits for it.
+ */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { startNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/cli/node';
+import { silentLogger } from '@barnabas/common';
+import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { command } from '../../support/command.js';
+import { NodeProcess } from '../../support/node-process.js';
+import { freePorts } from '../../support/ports.js';
+import { ApiServer } from './api-server.js';
+import { Cluster, helm, render } from './chart.js';
+
+const NAMESPACE = 'operated';
+const API = `/apis/barnabas.internal/v1/namespaces/${NAMESPACE}`;
+const LEASE = 'barnabas-operator';
+/** The Secret of the authority of users' certificates. */
+const CLIENTS_CA = 'clients-ca';
+const TIMEOUT_MS = 40_000;
+const NODE = {
+  'http.port': 0,
+  'inter.broker.listener.name': 'INTERNAL',
+  'controller.listeners': 'CONTROLLER://127.0.0.1:0',
+  'listener.security.protocol.map': 'SECURED:SASL_SSL',
+  'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512',
+  'barnabas.sasl.plain.users': 'admin:a',
+  'authorizer.class.name': 'StandardAuthorizer',
+  'super.users': 'User:admin',
+  'listener.name.secured.ssl.client.auth': 'requested',
+  'listener.name.secured.barnabas.ssl.login.enable': true,
+};
+
+interface Resource {
+  readonly message?: string;
+  readonly metadata: { readonly finalizers?: readonly string[] };
+  readonly status?: {
+    readonly observedGeneration?: number;
+    readonly secret?: string;
+    readonly conditions?: readonly { readonly status: string; readonly reason: string; readonly message: string }[];
+  };
+  readonly data?: Readonly<Record<string, string>>;
+  readonly spec?: { readonly holderIdentity?: string };
+  readonly columnDefinitions?: readonly { readonly name: string }[];
+  readonly rows?: readonly { readonly cells: readonly unknown[] }[];
+}
+
+class Proof {
+  readonly #operators: NodeProcess[] = [];
+  failures = 0;
+
+  constructor(
+    private readonly server: ApiServer,
+    private readonly directory: string,
+    /** Starts the node with the data that it has, at the same address. */
+    private readonly startNode: () => Promise<RunningNode>,
+    private node: RunningNode,
+    /** Where the first operator answers probes. */
+    readonly probes: string,
+  ) {}
+
+  async stopNode(): Promise<void> {
+    await this.node.stop(5_000);
+  }
+
+  async startNodeAgain(): Promise<void> {
+    this.node = await this.startNode();
+  }
+
+  file(name: string, text?: string): string {
+    const file = path.join(this.directory, name);
+    if (text !== undefined) fs.writeFileSync(file, text);
+    return file;
+  }
+
+  barnabas(...argv: string[]) {
+    return command([...argv, '--profile', this.file('admin.properties')], { bootstrap: this.node.bootstrap ?? '' });
+  }
+
+  /** As `kubectl apply` does it, which refuses fields that are not known. */
+  apply(plural: string, kind: string, name: string, spec: object) {
+    const body = JSON.stringify({ apiVersion: 'barnabas.internal/v1', kind, metadata: { name }, spec });
+    const url = `${API}/${plural}/${name}?fieldManager=kubectl&force=true&fieldValidation=Strict`;
+    return this.server.request<Resource>('PATCH', url, body, 'application/apply-patch+yaml');
+  }
+
+  async get(url: string): Promise<Resource | undefined> {
+    const { status, body } = await this.server.request<Resource>('GET', url);
+    return status === 200 ? body : undefined;
+  }
+
+  async startOperator(...more: string[]): Promise<NodeProcess> {
+    const args = [
+      ...['operator', '--json', '--namespace', NAMESPACE, '--lease', LEASE, '--interval-ms', '2000'],
+      ...['--clients-ca', CLIENTS_CA],
+      ...['--profile', this.file('admin.properties'), '--kubernetes-url', this.server.url],
+      ...['--kubernetes-token-file', this.file('token'), '--kubernetes-ca-file', this.server.authority, ...more],
+    ];
+    const operator = new NodeProcess({ args, logFile: this.file('operator.log') });
+    this.#operators.push(operator);
+    await operator.ready;
+    return operator;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#operators.map((one) => one.stop()));
+  }
+
+  /** Asks until it is so. */
+  async becomes(what: string, holds: () => Promise<unknown>): Promise<void> {
+    const began = performance.now();
+    for (;;) {
+      const value = await holds().catch(() => undefined);
+      const seconds = ((performance.now() - began) / 1_000).toFixed(1);
+      if (value !== undefined && value !== false) return console.log(`ok      ${what} (${seconds} s)`);
+      if (performance.now() - began > TIMEOUT_MS) {
+        this.failures++;
+        return console.error(`FAILED  ${what}`);
+      }
+      await new Promise((resolve) => setTimeout(resolve, 100));
+    }
+  }
+
+  /** What is so already, or never will be. */
+  is(what: string, holds: boolean, found: unknown): void {
+    if (!holds) this.failures++;
+    console.log(holds ? `ok      ${what}` : `FAILED  ${what}: ${JSON.stringify(found)}`);
+  }
+
+  /** Whether a client with these client.properties may see the topic. */
+  async letsIn(file: string, topic = 'orders'): Promise<boolean> {
+    const argv = ['topics', 'describe', topic, '--profile', file];
+    return (await command(argv, { bootstrap: this.node.bootstrap ?? '' })).code === 0;
+  }
+
+  async has(topic: string): Promise<boolean> {
+    const { out } = await this.barnabas('topics', 'list', '--json');
+    return (JSON.parse(out) as readonly { readonly name: string }[]).some(({ name }) => name === topic);
+  }
+
+  async condition(url: string) {
+    const { status } = (await this.get(url)) ?? {};
+    return status?.conditions?.[0];
+  }
+
+  async isReady(url: string): Promise<boolean> {
+    return (await this.condition(url))?.status === 'True';
+  }
+}
+
+/** The service account of the chart, and a token as a pod has it. */
+async function install(server: ApiServer, directory: string): Promise<void> {
+  const cluster = new Cluster(server);
+  await cluster.namespace(NAMESPACE);
+  const manifests = render(NAMESPACE, ['operator.enabled=true']);
+  const definitions = manifests.filter(({ kind }) => kind === 'CustomResourceDefinition');
+  const refused = await cluster.apply(NAMESPACE, [...definitions, ...manifests]);
+  if (refused.length > 0) throw new Error(refused.join('\n'));
+  const url = `/api/v1/namespaces/${NAMESPACE}/serviceaccounts/barnabas-operator/token`;
+  const request = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: { expirationSeconds: 3_600 } };
+  const { body } = await server.request<{ readonly message?: string; readonly status?: { readonly token?: string } }>(
+    ...(['POST', url, JSON.stringify(request)] as const),
+  );
+  if (body.status?.token === undefined) throw new Error(`no token: ${body.message}`);
+  fs.writeFileSync(path.join(directory, 'token'), body.status.token);
+}
+
+/** Resources with the fields of Strimzi's quick start, and a certificate as it issues them. */
+async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
+  const config = { 'retention.ms': 7_200_000, 'segment.bytes': 1_073_741_824 };
+  await proof.apply('topics', 'Topic', 'my-topic', { partitions: 1, replicas: 1, config });
+  await proof.becomes("a topic in Strimzi's fields is made", () => proof.isReady(`${API}/topics/my-topic`));
+  const resource = { type: 'topic', name: 'my-topic', patternType: 'literal' };
+  const acls = [{ resource, operations: ['Create', 'Describe', 'Write'], host: '*' }];
+  const user = { authentication: { type: 'tls' }, authorization: { type: 'simple', acls } };
+  await proof.apply('users', 'User', 'my-user', user);
+  await proof.becomes('a user gets a certificate that logs in', async () => {
+    const { data = {} } = (await proof.get(`/api/v1/namespaces/${NAMESPACE}/secrets/my-user-barnabas`)) ?? {};
+    const properties = Buffer.from(data['client.properties'] ?? '', 'base64').toString();
+    return proof.letsIn(proof.file('my-user.properties', properties), 'my-topic');
+  });
+  proof.is('and may not see other topics', !(await proof.letsIn(proof.file('my-user.properties'))), undefined);
+  const connector = { tasksMax: 2, config: { file: '/opt/LICENSE', topic: 'my-topic' } };
+  const wrong = await proof.apply('connectors', 'Connector', 'my-source', connector);
+  proof.is('a connector without a class is refused', wrong.status === 422, wrong.body.message);
+  const right = await proof.apply('connectors', 'Connector', 'my-source', { class: 'FileStreamSource', ...connector });
+  proof.is('and taken with one', right.status === 201, right.body.message);
+  for (const one of ['connectors/my-source', 'users/my-user']) await server.request('DELETE', `${API}/${one}`);
+  await proof.becomes('a deleted user leaves', async () => (await proof.get(`${API}/users/my-user`)) === undefined);
+  await server.request('PATCH', `${API}/connectors/my-source`, RELEASE, 'application/merge-patch+json');
+}
+
+/** Lets a resource go without its operator. */
+const RELEASE = JSON.stringify({ metadata: { finalizers: null } });
+
+async function prove(proof: Proof, server: ApiServer): Promise<void> {
+  const topic = (name: string) => `${API}/topics/${name}`;
+  let operator = await proof.startOperator('--http', proof.probes);
+
+  await proof.apply('topics', 'Topic', 'orders', { partitions: 2, config: { 'retention.ms': 3_600_000 } });
+  await proof.becomes('a Topic is made in the cluster', () => proof.has('orders'));
+  await proof.becomes('and its condition Ready says so', () => proof.isReady(topic('orders')));
+  const table = await server.request<Resource>(
+    ...(['GET', `${API}/topics`, undefined, undefined, 'application/json;as=Table;v=v1;g=meta.k8s.io'] as const),
+  );
+  const cells = table.body.rows?.[0]?.cells;
+  proof.is(
+    'kubectl get shows partitions and whether it is ready',
+    cells?.slice(0, 4).join() === 'orders,2,,True',
+    cells,
+  );
+  await proof.barnabas('configs', 'alter', '--topic', 'orders', '--set', 'retention.ms=5', '--set', 'flush.ms=5');
+  await proof.becomes('settings that were changed by hand go back', async () =>
+    /^KEY.*\nretention\.ms +3600000 .*\n$/.test((await proof.barnabas('configs', 'describe', '--topic', 'orders')).out),
+  );
+  await proof.apply('topics', 'Topic', 'orders', { partitions: 1 });
+  await proof.becomes('fewer partitions are refused in the condition', async () =>
+    /partitions cannot be taken away/.test((await proof.condition(topic('orders')))?.message ?? ''),
+  );
+  await proof.apply('topics', 'Topic', 'orders', { partitions: 3 });
+  await proof.becomes('and more are made', () => proof.isReady(topic('orders')));
+
+  const refusals = [
+    { spec: { partition: 3 }, why: /\.spec\.partition: field not declared in schema/ },
+    { spec: { config: { 'retention.m': 3 } }, why: /\.spec\.config\.retention\.m: field not declared in schema/ },
+    { spec: { partitions: 'three' }, why: /spec\.partitions/ },
+  ];
+  for (const { spec, why } of refusals) {
+    const { status, body } = await proof.apply('topics', 'Topic', 'wrong', spec);
+    const isRefused = status >= 400 && why.test(body.message ?? '');
+    proof.is(`the API server refuses ${JSON.stringify(spec)}`, isRefused, body.message);
+  }
+  const { body } = await proof.apply('users', 'User', 'wrong', { acls: [{ operation: 'read' }] });
+  proof.is('and a rule about nothing', /must have at least one of topic, group/.test(body.message ?? ''), body.message);
+
+  await proof.apply('users', 'User', 'shop', { acls: [{ topic: 'orders', operation: 'read,write' }] });
+  const properties = proof.file('shop.properties');
+  const logIn = async () => {
+    const { data = {} } = (await proof.get(`/api/v1/namespaces/${NAMESPACE}/secrets/shop-barnabas`)) ?? {};
+    fs.writeFileSync(properties, Buffer.from(data['client.properties'] ?? '', 'base64'));
+    return proof.letsIn(properties);
+  };
+  await proof.becomes('a User gets a Secret whose client.properties log in', logIn);
+  await proof.barnabas('users', 'remove', 'shop');
+  await proof.becomes('and does so again after its password was removed by hand', logIn);
+  const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'own' }, stringData: { password: 'chosen' } };
+  await server.request('POST', `/api/v1/namespaces/${NAMESPACE}/secrets`, JSON.stringify(secret));
+  await proof.apply('users', 'User', 'ann', {
+    password: { secretKeyRef: { name: 'own' } },
+    acls: [{ topic: 'orders', operation: 'describe' }],
+  });
+  await proof.becomes('a User has the password of the Secret that it names', async () => {
+    const login = 'sasl.username=ann\nsasl.password=chosen\n';
+    return proof.letsIn(
+      proof.file('ann.properties', `${fs.readFileSync(proof.file('place.properties'), 'utf8')}${login}`),
+    );
+  });
+  await quickStart(proof, server);
+  await proof.apply('schemas', 'Schema', 'orders-value', { schema: '"string"' });
+  await proof.becomes('a Schema is registered', () => proof.isReady(`${API}/schemas/orders-value`));
+
+  await proof.apply('clientquotas', 'ClientQuota', 'all', {
+    clientId: '<default>',
+    quotas: { producer_byte_rate: 7_000_000 },
+  });
+  await proof.apply('groups', 'Group', 'parcels', { config: { 'share.delivery.count.limit': 3 } });
+  await proof.apply('mirrors', 'Mirror', 'west', { config: { 'bootstrap.servers': '127.0.0.1:1' } });
+  for (const one of ['clientquotas/all', 'groups/parcels']) {
+    await proof.becomes(`${one} is as declared`, () => proof.isReady(`${API}/${one}`));
+  }
+  await proof.becomes('a mirror that reaches no other cluster is not ready', async () =>
+    /^(Starting|SourceFailed)$/.test((await proof.condition(`${API}/mirrors/west`))?.reason ?? ''),
+  );
+  const renames = [
+    { plural: 'users', kind: 'User', name: 'shop', spec: { name: 'Shop' } },
+    {
+      plural: 'clientquotas',
+      kind: 'ClientQuota',
+      name: 'all',
+      spec: { clientId: 'a', quotas: { producer_byte_rate: 1 } },
+    },
+  ];
+  for (const { plural, kind, name, spec } of renames) {
+    const { status, body: answer } = await proof.apply(plural, kind, name, spec);
+    proof.is(
+      `a ${kind} cannot be renamed`,
+      status === 422 && /cannot change/.test(answer.message ?? ''),
+      answer.message,
+    );
+  }
+  await proof.apply('topics', 'Topic', 'rival', { name: 'orders', partitions: 9, deletionPolicy: 'Delete' });
+  await proof.becomes('of two resources for one topic the older has it', async () =>
+    /Topic orders declares orders already/.test((await proof.condition(topic('rival')))?.message ?? ''),
+  );
+  await server.request('DELETE', topic('rival'));
+  await proof.becomes('the other goes', async () => (await proof.get(topic('rival'))) === undefined);
+  await proof.becomes('and leaves the topic', () => proof.has('orders'));
+
+  await proof.apply('topics', 'Topic', 'passing', { deletionPolicy: 'Delete' });
+  await proof.becomes('a Topic with deletionPolicy Delete is made', () => proof.isReady(topic('passing')));
+  for (const name of ['orders', 'passing']) await server.request('DELETE', topic(name));
+  await proof.becomes('its deletion deletes the topic', async () => !(await proof.has('passing')));
+  await proof.becomes('and ends', async () => (await proof.get(topic('passing'))) === undefined);
+  await proof.becomes('the other topic, with Retain, stays', () => proof.has('orders'));
+  await server.request('DELETE', `${API}/users/ann`);
+  await proof.becomes(
+    'a deleted User cannot log in any more',
+    async () =>
+      /^shop /m.test((await proof.barnabas('users', 'list')).out) &&
+      !/^ann /m.test((await proof.barnabas('users', 'list')).out),
+  );
+
+  const page = async (name: string) => (await fetch(`http://${proof.probes}/${name}`)).text();
+  proof.is('it is ready', /"ready"/.test(await page('readyz')), undefined);
+  const metrics = await page('metrics');
+  proof.is('and counts resources', /operator_resources\{kind="User",ready="true"\} 1/.test(metrics), metrics);
+
+  await proof.stopNode();
+  await proof.apply('topics', 'Topic', 'without', {});
+  await proof.becomes('a cluster that does not answer is told in the condition', async () =>
+    /^(NETWORK_EXCEPTION|BROKER_NOT_AVAILABLE)$/.test((await proof.condition(topic('without')))?.reason ?? ''),
+  );
+  await proof.startNodeAgain();
+  await proof.becomes('and gets its topic once it does', () => proof.has('without'));
+
+  await operator.kill();
+  await proof.apply('topics', 'Topic', 'meanwhile', {});
+  operator = await proof.startOperator();
+  await proof.becomes('an operator that was killed goes on once its lease is over', () => proof.has('meanwhile'));
+  const second = await proof.startOperator();
+  await operator.stop();
+  await proof.apply('topics', 'Topic', 'second', {});
+  await proof.becomes('another operator takes over from one that stops', () => proof.has('second'));
+
+  await server.restart();
+  await proof.apply('topics', 'Topic', 'restarted', {});
+  await proof.becomes('an API server that restarts does no harm', () => proof.has('restarted'));
+  proof.is('nor ends the operator', !second.hasExited, undefined);
+
+  await second.stop();
+  const shop = `${API}/users/shop`;
+  await server.request('DELETE', shop);
+  proof.is('a User stays while no operator runs', (await proof.get(shop)) !== undefined, undefined);
+  await server.request('PATCH', shop, RELEASE, 'application/merge-patch+json');
+  proof.is('and goes without its finalizer', (await proof.get(shop)) === undefined, undefined);
+}
+
+async function main(): Promise<number> {
+  if (helm === undefined) throw new Error('Helm is needed: run "node scripts/k8s.mjs", which builds it, or set HELM');
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-operator-'));
+  const server = await ApiServer.start(directory);
+  const authority = makeAuthority({ commonName: 'operator', days: 1 });
+  const { key, certificate } = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
+  const tls = { 'ssl.keystore.key': key, 'ssl.keystore.certificate.chain': certificate };
+  const [gateway = 0, broker = 0, probes = 0] = await freePorts(3);
+  const listeners = {
+    'gateway.listeners': `SECURED://127.0.0.1:${gateway}`,
+    listeners: `SECURED://127.0.0.1:${broker},INTERNAL://127.0.0.1:0`,
+  };
+  const dataDir = path.join(directory, 'data');
+  const clients = makeAuthority({ commonName: 'clients', days: 1 });
+  const trust = { 'listener.name.secured.ssl.truststore.certificates': clients.certificate };
+  const config = { ...NODE, ...tls, ...listeners, ...trust };
+  const start = () => startNode({ dataDir, logger: silentLogger, config });
+  const node = await start();
+  const proof = new Proof(server, directory, start, node, `127.0.0.1:${probes}`);
+  const trusted = proof.file('ca.crt', authority.certificate);
+  const place = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SASL_SSL\nssl.truststore.location=${trusted}\n`;
+  proof.file('place.properties', place);
+  proof.file('admin.properties', `${place}sasl.username=admin\nsasl.password=a\n`);
+  try {
+    await install(server, directory);
+    const data = { 'tls.crt': clients.certificate, 'tls.key': clients.key, 'ca.crt': clients.certificate };
+    const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: CLIENTS_CA }, stringData: data };
+    await server.request('POST', `/api/v1/namespaces/${NAMESPACE}/secrets`, JSON.stringify(secret));
+    await prove(proof, server);
+  } finally {
+    await proof.close();
+    await proof.stopNode();
+    await server.stop();
+  }
+  if (proof.failures === 0) fs.rmSync(directory, { recursive: true, force: true });
+  else console.error(`logs: ${directory}`);
+  return proof.failures === 0 ? 0 : 1;
+}
+
+void main().then(
+  (code) => process.exit(code),
+  (error: unknown) => {
+    console.error(error);
+    process.exit(2);
+  },
+);

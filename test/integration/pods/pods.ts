@@ -1,0 +1,291 @@
+/**
+ * Pods of rendered manifests as processes of this machine: the same commands, variables, files and order of start.
+ * What Kubernetes gives is put in its place: each pod's name and port becomes a port of 127.0.0.1, each mounted path a
+ * directory, and the API server a small one that knows the labels of machines.
+ *
+ * Only what the chart uses is understood; anything else throws.
+ */
+import { execFile, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import type { IncomingMessage } from 'node:http';
+import https from 'node:https';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { program, repository } from '../../support/node-process.js';
+
+interface Variable {
+  readonly name: string;
+  readonly value?: string;
+  readonly valueFrom?: {
+    readonly fieldRef?: { readonly fieldPath: string };
+    readonly secretKeyRef?: { readonly name: string; readonly key: string };
+  };
+}
+
+interface Container {
+  readonly command?: readonly string[];
+  readonly args?: readonly string[];
+  readonly env?: readonly Variable[];
+  readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly readinessProbe?: { readonly httpGet?: { readonly scheme?: string } };
+}
+
+export interface PodSpec {
+  readonly initContainers?: readonly Container[];
+  readonly containers: readonly Container[];
+  readonly volumes?: readonly { readonly name: string; readonly configMap?: { readonly name: string } }[];
+}
+
+export interface Manifest {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly annotations?: Readonly<Record<string, string>> };
+  readonly data?: Readonly<Record<string, string>>;
+  readonly spec?: { readonly replicas?: number; readonly template?: { readonly spec: PodSpec } };
+}
+
+export interface PodsOptions {
+  readonly directory: string;
+  /** Free ports, enough for all that listen. */
+  readonly ports: readonly number[];
+  /** By name and key. */
+  readonly secrets: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  /** Where the API of Kubernetes is. */
+  readonly api: string;
+}
+
+const HTTP_PORTS = ['BARNABAS_HTTP_PORT', 'BARNABAS_BROKER_HTTP_PORT', 'BARNABAS_CONTROLLER_HTTP_PORT'];
+const POLL_MS = 100;
+const MOST_RESTARTS = 5;
+
+export class Pods {
+  readonly #running = new Map<string, ChildProcess>();
+  readonly #ports = new Map<string, number>();
+  readonly #startAgain = new Map<string, () => Promise<void>>();
+  readonly #containers = new Map<string, Container>();
+  /** Whose probes go by HTTPS. */
+  readonly #isSecure = new Set<string>();
+  readonly #bin: string;
+  #isClosed = false;
+
+  constructor(private readonly options: PodsOptions) {
+    this.#bin = path.join(options.directory, 'bin');
+    fs.mkdirSync(this.#bin, { recursive: true });
+    const shim = path.join(this.#bin, 'barnabas');
+    fs.writeFileSync(shim, `#!/bin/sh\nexec ${process.execPath} ${program} "$@"\n`, { mode: 0o755 });
+  }
+
+  /** Where a pod's port is on this machine. */
+  addressOf(name: string, port: number): string {
+    return `127.0.0.1:${this.#port(name, String(port))}`;
+  }
+
+  get names(): readonly string[] {
+    return [...this.#running.keys()];
+  }
+
+  /** Runs the containers that go first, then starts the pod's own. Its volume is as the last run left it. */
+  async start(name: string, pod: PodSpec, configMaps: ReadonlyMap<string, Manifest>): Promise<void> {
+    if (this.#isClosed) throw new Error('the run is over');
+    const home = this.home(name);
+    for (const where of [
+      'etc/barnabas',
+      'etc/barnabas-tls',
+      'var/lib/barnabas',
+      'run/barnabas',
+      'run/kubernetes',
+      'tmp',
+    ])
+      fs.mkdirSync(path.join(home, where), { recursive: true });
+    for (const { configMap } of pod.volumes ?? []) {
+      const files = configMaps.get(configMap?.name ?? '')?.data ?? {};
+      for (const [file, text] of Object.entries(files))
+        fs.writeFileSync(path.join(home, 'etc/barnabas', file), this.#placed(text, name));
+    }
+    for (const [file, text] of Object.entries(this.options.secrets['tls'] ?? {}))
+      fs.writeFileSync(path.join(home, 'etc/barnabas-tls', file), text);
+    fs.writeFileSync(path.join(home, 'run/kubernetes/token'), 'token of the pod');
+    for (const container of pod.initContainers ?? []) await ended(name, this.#spawn(name, container));
+    const [main] = pod.containers;
+    if (main === undefined) throw new Error(`${name} has no container`);
+    if (main.readinessProbe?.httpGet?.scheme === 'HTTPS') this.#isSecure.add(name);
+    if (this.#isClosed) throw new Error('the run is over');
+    this.#containers.set(name, main);
+    this.#running.set(name, this.#spawn(name, main));
+    this.#startAgain.set(name, () => this.start(name, pod, configMaps));
+  }
+
+  /** Resolves when the pod's readiness probe says so. What ends before is started again, a few times. */
+  async ready(name: string): Promise<void> {
+    const port = this.#port(name, 'http');
+    for (let restarts = 0; ; ) {
+      const child = this.#running.get(name);
+      if (child === undefined || child.exitCode !== null) {
+        const again = this.#startAgain.get(name);
+        if (again === undefined || restarts++ === MOST_RESTARTS)
+          throw new Error(`${name} has ended: ${this.log(name)}`);
+        await again();
+      }
+      if (await isReady(port, this.#isSecure.has(name))) return;
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    }
+  }
+
+  /** To its end, as Kubernetes does it. */
+  async stop(name: string): Promise<void> {
+    const child = this.#running.get(name);
+    this.#running.delete(name);
+    if (child === undefined || child.exitCode !== null) return;
+    child.kill('SIGTERM');
+    await once(child, 'exit');
+  }
+
+  /** The pod's volume is lost. */
+  loseVolume(name: string): void {
+    fs.rmSync(path.join(this.home(name), 'var/lib/barnabas'), { recursive: true, force: true });
+  }
+
+  /** A job or test: runs to its end, and gives what it has printed. Rejects if it fails. */
+  async run(name: string, pod: PodSpec): Promise<string> {
+    await this.start(name, pod, new Map());
+    const child = this.#running.get(name);
+    this.#running.delete(name);
+    if (child !== undefined) await ended(name, child, () => this.log(name));
+    return this.log(name);
+  }
+
+  /** `kubectl exec POD -- barnabas …`, by the entry point of the image. Rejects if it fails. */
+  async exec(name: string, ...args: readonly string[]): Promise<string> {
+    const env = {
+      ...this.#variablesOf(name, this.#containers.get(name)?.env),
+      CLIENT_FILE: path.join(this.home(name), 'etc/barnabas/client.sh'),
+      PROGRAM: program,
+    };
+    const { stdout } = await promisify(execFile)('sh', [path.join(repository, 'k8s/barnabas.sh'), ...args], { env });
+    return stdout;
+  }
+
+  /** Controllers last: brokers say goodbye to them. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const isController = (name: string) => name.includes('-controller-');
+    await Promise.all(this.names.filter((name) => !isController(name)).map((name) => this.stop(name)));
+    await Promise.all(this.names.map((name) => this.stop(name)));
+  }
+
+  log(name: string): string {
+    return fs.readFileSync(path.join(this.home(name), 'log'), 'utf8');
+  }
+
+  home(name: string): string {
+    return path.join(this.options.directory, name);
+  }
+
+  #spawn(name: string, { command = ['barnabas'], args = [], env }: Container): ChildProcess {
+    const variables = this.#variablesOf(name, env);
+    const [file = '', ...rest] = [...command, ...args].map((text) => this.#placed(text, name));
+    const log = fs.openSync(path.join(this.home(name), 'log'), 'a');
+    const child = spawn(file, rest, { env: { ...variables, ...this.#mounted(name) }, stdio: ['ignore', log, log] });
+    fs.closeSync(log);
+    return child;
+  }
+
+  #variablesOf(name: string, env: readonly Variable[] = []): Record<string, string> {
+    const variables: Record<string, string> = {
+      PATH: `${this.#bin}:${process.env['PATH'] ?? ''}`,
+      HOME: this.home(name),
+      KUBERNETES_API: this.options.api,
+      ...Object.fromEntries(HTTP_PORTS.map((variable) => [variable, String(this.#port(name, 'http'))])),
+    };
+    for (const variable of env) {
+      const value = this.#valueOf(name, variable).replaceAll(
+        /\$\((\w+)\)/g,
+        (all, other: string) => variables[other] ?? all,
+      );
+      variables[variable.name] = variable.name === 'BARNABAS_HTTP_HOST' ? '127.0.0.1' : this.#placed(value, name);
+    }
+    // There is no certificate of a Kubernetes here.
+    delete variables['NODE_EXTRA_CA_CERTS'];
+    return variables;
+  }
+
+  /** Paths that a script has as a default. */
+  #mounted(name: string): Record<string, string> {
+    const home = this.home(name);
+    return {
+      TOKEN_DIR: path.join(home, 'run/kubernetes'),
+      OUT: path.join(home, 'run/barnabas/rack'),
+      PROFILE_DIR: path.join(home, 'tmp'),
+    };
+  }
+
+  #valueOf(name: string, { name: variable, value, valueFrom }: Variable): string {
+    const { fieldRef, secretKeyRef } = valueFrom ?? {};
+    if (secretKeyRef !== undefined) return this.options.secrets[secretKeyRef.name]?.[secretKeyRef.key] ?? '';
+    const ordinal = /\d+$/.exec(name)?.[0] ?? '';
+    switch (fieldRef?.fieldPath) {
+      case undefined:
+        return value ?? '';
+      case 'metadata.name':
+        return name;
+      case "metadata.labels['apps.kubernetes.io/pod-index']":
+        return ordinal;
+      case 'spec.nodeName':
+        return `machine-${ordinal}`;
+      case 'status.hostIP':
+        return '127.0.0.1';
+      default:
+        throw new Error(`${variable}: ${fieldRef?.fieldPath ?? ''} is not known here`);
+    }
+  }
+
+  /** Names and paths of the pod, as they are on this machine. */
+  #placed(text: string, pod: string): string {
+    const home = this.home(pod);
+    return text
+      .replaceAll(/\[::\]:(\d+)/g, (_, port: string) => `127.0.0.1:${this.#port(pod, port)}`)
+      .replaceAll(
+        /([\w-]+-\d+)\.[\w.-]+:(\d+)/g,
+        (_, other: string, port: string) => `127.0.0.1:${this.#port(other, port)}`,
+      )
+      .replaceAll(
+        /([\w-]+-(?:gateway|connect))\.[\w.-]+:(\d+)/g,
+        (_, of: string, port: string) => `127.0.0.1:${this.#port(`${of}-0`, port)}`,
+      )
+      .replaceAll(/\/(etc\/barnabas|var\/lib\/barnabas|run\/barnabas|run\/kubernetes)/g, `${home}/$1`);
+  }
+
+  #port(pod: string, port: string): number {
+    // Clients of the cluster take the port of their probes as an argument, nodes as a variable.
+    const key = `${pod}:${port === '7680' ? 'http' : port}`;
+    let placed = this.#ports.get(key);
+    if (placed === undefined) {
+      placed = this.options.ports[this.#ports.size];
+      if (placed === undefined) throw new Error('more ports are needed');
+      this.#ports.set(key, placed);
+    }
+    return placed;
+  }
+}
+
+/** As Kubernetes asks, which checks no certificate. */
+function isReady(port: number, isSecure: boolean): Promise<boolean> {
+  return new Promise((resolve) => {
+    const options = { host: '127.0.0.1', port, path: '/readyz', agent: false };
+    const onAnswer = (response: IncomingMessage): void => {
+      response.resume();
+      resolve(response.statusCode === 200);
+    };
+    const asked = isSecure
+      ? https.get({ ...options, rejectUnauthorized: false }, onAnswer)
+      : http.get(options, onAnswer);
+    asked.on('error', () => resolve(false));
+  });
+}
+
+async function ended(name: string, child: ChildProcess, log: () => string = () => ''): Promise<void> {
+  const [code] = (await once(child, 'exit')) as [number | null];
+  if (code !== 0) throw new Error(`${name} ended with ${code ?? 'a signal'}\n${log()}`);
+}
