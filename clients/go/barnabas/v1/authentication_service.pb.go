@@ -90,7 +90,7 @@ type AuthenticateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The server-first-message, then the server-final-message, by which the client knows the server.
 	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
-	// After the first step: to be sent with the second, within 30 seconds and over the same connection.
+	// After the first step: to be sent with the second, within 30 seconds, to any node of the cluster.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	// After the second step: what to send as `authorization: Bearer TOKEN`.
 	Token string `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`

@@ -431,7 +431,11 @@ type Error struct {
 	// With APPEND_CONFLICT: what the condition met.
 	Conflict *AppendConflict `protobuf:"bytes,4,opt,name=conflict,proto3,oneof" json:"conflict,omitempty"`
 	// Of SchemaService: the number that Confluent's Schema Registry has for it, such as 40401.
-	RegistryCode  *int32 `protobuf:"varint,5,opt,name=registry_code,json=registryCode,proto3,oneof" json:"registry_code,omitempty"`
+	RegistryCode *int32 `protobuf:"varint,5,opt,name=registry_code,json=registryCode,proto3,oneof" json:"registry_code,omitempty"`
+	// Whether the same request may succeed if it is sent again, after a backoff and at any gateway. REQUEST_TIMED_OUT,
+	// NETWORK_EXCEPTION and NOT_ENOUGH_REPLICAS_AFTER_APPEND leave the outcome unknown: retry a write only with a request
+	// id or a sequence number. A failed call also has this in the trailer `barnabas-retriable`. Absent from older servers.
+	Retriable     *bool `protobuf:"varint,6,opt,name=retriable,proto3,oneof" json:"retriable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +503,13 @@ func (x *Error) GetRegistryCode() int32 {
 		return *x.RegistryCode
 	}
 	return 0
+}
+
+func (x *Error) GetRetriable() bool {
+	if x != nil && x.Retriable != nil {
+		return *x.Retriable
+	}
+	return false
 }
 
 // Why a conditional append was refused.
@@ -615,15 +626,18 @@ var File_barnabas_v1_error_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17barnabas/v1/error.proto\x12\vbarnabas.v1\"\x97\x02\n" +
+	"\x17barnabas/v1/error.proto\x12\vbarnabas.v1\"\xc8\x02\n" +
 	"\x05Error\x12*\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x16.barnabas.v1.ErrorCodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12A\n" +
 	"\x0ecurrent_leader\x18\x03 \x01(\v2\x1a.barnabas.v1.CurrentLeaderR\rcurrentLeader\x12<\n" +
 	"\bconflict\x18\x04 \x01(\v2\x1b.barnabas.v1.AppendConflictH\x00R\bconflict\x88\x01\x01\x12(\n" +
-	"\rregistry_code\x18\x05 \x01(\x05H\x01R\fregistryCode\x88\x01\x01B\v\n" +
+	"\rregistry_code\x18\x05 \x01(\x05H\x01R\fregistryCode\x88\x01\x01\x12!\n" +
+	"\tretriable\x18\x06 \x01(\bH\x02R\tretriable\x88\x01\x01B\v\n" +
 	"\t_conflictB\x10\n" +
-	"\x0e_registry_code\"e\n" +
+	"\x0e_registry_codeB\f\n" +
+	"\n" +
+	"_retriable\"e\n" +
 	"\x0eAppendConflict\x12#\n" +
 	"\ractual_offset\x18\x01 \x01(\x03R\factualOffset\x12 \n" +
 	"\tkey_index\x18\x02 \x01(\x05H\x00R\bkeyIndex\x88\x01\x01B\f\n" +

@@ -333,7 +333,12 @@ type SubscribeRequest struct {
 	//	*SubscribeRequest_Change
 	//	*SubscribeRequest_Alive
 	//	*SubscribeRequest_Rebalance
-	Request       isSubscribeRequest_Request `protobuf_oneof:"request"`
+	Request isSubscribeRequest_Request `protobuf_oneof:"request"`
+	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+	// at least. Unlike `alive`, it does not count for max_poll_interval_ms.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -465,6 +470,13 @@ func (x *SubscribeRequest) GetRebalance() *SubscribeRebalance {
 	return nil
 }
 
+func (x *SubscribeRequest) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
+}
+
 type isSubscribeRequest_Request interface {
 	isSubscribeRequest_Request()
 }
@@ -581,7 +593,13 @@ type SubscribeStart struct {
 	// to finish, or give back unread, when the partition moves.
 	Credit *SubscribeCredit `protobuf:"bytes,14,opt,name=credit,proto3" json:"credit,omitempty"`
 	// Absent: a new member.
-	Resume        *SubscribeResume `protobuf:"bytes,15,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume *SubscribeResume `protobuf:"bytes,15,opt,name=resume,proto3" json:"resume,omitempty"`
+	// The id for a new member, chosen by the client: a UUID. If a stream breaks before `joined` arrives, the next stream
+	// with the same id and a higher `incarnation` replaces that member, whose partitions would otherwise stay unread until
+	// its session timeout. At most 255 characters. Absent or empty: the node chooses. Ignored with `resume`.
+	MemberId *string `protobuf:"bytes,16,opt,name=member_id,json=memberId,proto3,oneof" json:"member_id,omitempty"`
+	// With `member_id`: 1 for the first stream, and one more for each further attempt. Absent or 0 means 1.
+	Incarnation   *int32 `protobuf:"varint,17,opt,name=incarnation,proto3,oneof" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +737,20 @@ func (x *SubscribeStart) GetResume() *SubscribeResume {
 		return x.Resume
 	}
 	return nil
+}
+
+func (x *SubscribeStart) GetMemberId() string {
+	if x != nil && x.MemberId != nil {
+		return *x.MemberId
+	}
+	return ""
+}
+
+func (x *SubscribeStart) GetIncarnation() int32 {
+	if x != nil && x.Incarnation != nil {
+		return *x.Incarnation
+	}
+	return 0
 }
 
 // Takes up a membership whose stream broke.
@@ -1357,8 +1389,11 @@ type SubscribeResponse struct {
 	Response isSubscribeResponse_Response `protobuf_oneof:"response"`
 	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
 	ThrottleTimeMs *int32 `protobuf:"varint,9,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubscribeResponse) Reset() {
@@ -1475,6 +1510,13 @@ func (x *SubscribeResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *SubscribeResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
 }
 
 type isSubscribeResponse_Response interface {
@@ -2001,7 +2043,10 @@ type SubscribePartitionError struct {
 	// What and why. An error that may pass is tried again, and the partition's records follow; otherwise reading
 	// stops where it is until the client seeks. A partition without a leader is named once with
 	// LEADER_NOT_AVAILABLE, also where `assigned` has not given it yet.
-	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// Set instead of `partition`, with UNKNOWN_TOPIC_OR_PARTITION, if a subscribed topic does not exist. Its partitions
+	// are assigned once it is created.
+	Topic         *string `protobuf:"bytes,3,opt,name=topic,proto3,oneof" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2048,6 +2093,13 @@ func (x *SubscribePartitionError) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *SubscribePartitionError) GetTopic() string {
+	if x != nil && x.Topic != nil {
+		return *x.Topic
+	}
+	return ""
 }
 
 // A member's sign of life. Joining needs topics or a pattern, and a rebalance timeout; afterwards what is
@@ -4957,7 +5009,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x0eGroupPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1c\n" +
-	"\tpartition\x18\x03 \x01(\x05R\tpartition\"\xc4\x04\n" +
+	"\tpartition\x18\x03 \x01(\x05R\tpartition\"\xf5\x04\n" +
 	"\x10SubscribeRequest\x123\n" +
 	"\x05start\x18\x01 \x01(\v2\x1b.barnabas.v1.SubscribeStartH\x00R\x05start\x126\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1c.barnabas.v1.SubscribeCreditH\x00R\x06credit\x12-\n" +
@@ -4969,8 +5021,11 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x06change\x18\b \x01(\v2\x1c.barnabas.v1.SubscribeChangeH\x00R\x06change\x123\n" +
 	"\x05alive\x18\t \x01(\v2\x1b.barnabas.v1.SubscribeAliveH\x00R\x05alive\x12?\n" +
 	"\trebalance\x18\n" +
-	" \x01(\v2\x1f.barnabas.v1.SubscribeRebalanceH\x00R\trebalanceB\t\n" +
-	"\arequest\"\xa5\x05\n" +
+	" \x01(\v2\x1f.barnabas.v1.SubscribeRebalanceH\x00R\trebalance\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
+	"\arequestB\f\n" +
+	"\n" +
+	"_heartbeat\"\x8c\x06\n" +
 	"\x0eSubscribeStart\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x18\n" +
@@ -4989,7 +5044,12 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\vcredit_mode\x18\r \x01(\x0e2\x17.barnabas.v1.CreditModeR\n" +
 	"creditMode\x124\n" +
 	"\x06credit\x18\x0e \x01(\v2\x1c.barnabas.v1.SubscribeCreditR\x06credit\x124\n" +
-	"\x06resume\x18\x0f \x01(\v2\x1c.barnabas.v1.SubscribeResumeR\x06resume\"\xa9\x01\n" +
+	"\x06resume\x18\x0f \x01(\v2\x1c.barnabas.v1.SubscribeResumeR\x06resume\x12 \n" +
+	"\tmember_id\x18\x10 \x01(\tH\x00R\bmemberId\x88\x01\x01\x12%\n" +
+	"\vincarnation\x18\x11 \x01(\x05H\x01R\vincarnation\x88\x01\x01B\f\n" +
+	"\n" +
+	"_member_idB\x0e\n" +
+	"\f_incarnation\"\xa9\x01\n" +
 	"\x0fSubscribeResume\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12!\n" +
 	"\fmember_epoch\x18\x02 \x01(\x05R\vmemberEpoch\x12 \n" +
@@ -5025,7 +5085,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\"\x10\n" +
 	"\x0eSubscribeAlive\"\x14\n" +
-	"\x12SubscribeRebalance\"\xcb\x04\n" +
+	"\x12SubscribeRebalance\"\xfc\x04\n" +
 	"\x11SubscribeResponse\x126\n" +
 	"\x06joined\x18\x01 \x01(\v2\x1c.barnabas.v1.SubscribeJoinedH\x00R\x06joined\x12<\n" +
 	"\bassigned\x18\x02 \x01(\v2\x1e.barnabas.v1.SubscribeAssignedH\x00R\bassigned\x129\n" +
@@ -5035,10 +5095,13 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\tcommitted\x18\x06 \x01(\v2\x1f.barnabas.v1.SubscribeCommittedH\x00R\tcommitted\x126\n" +
 	"\x06sought\x18\a \x01(\v2\x1c.barnabas.v1.SubscribeSoughtH\x00R\x06sought\x12O\n" +
 	"\x0fpartition_error\x18\b \x01(\v2$.barnabas.v1.SubscribePartitionErrorH\x00R\x0epartitionError\x12-\n" +
-	"\x10throttle_time_ms\x18\t \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01B\n" +
+	"\x10throttle_time_ms\x18\t \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\n" +
 	"\n" +
 	"\bresponseB\x13\n" +
-	"\x11_throttle_time_ms\"\xa1\x01\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_heartbeat\"\xa1\x01\n" +
 	"\x0fSubscribeJoined\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12!\n" +
 	"\fmember_epoch\x18\x02 \x01(\x05R\vmemberEpoch\x12 \n" +
@@ -5070,10 +5133,12 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"v\n" +
 	"\x0fSubscribeSought\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x12<\n" +
-	"\tpositions\x18\x02 \x03(\v2\x1e.barnabas.v1.SubscribePositionR\tpositions\"~\n" +
+	"\tpositions\x18\x02 \x03(\v2\x1e.barnabas.v1.SubscribePositionR\tpositions\"\xa3\x01\n" +
 	"\x17SubscribePartitionError\x129\n" +
 	"\tpartition\x18\x01 \x01(\v2\x1b.barnabas.v1.GroupPartitionR\tpartition\x12(\n" +
-	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xc6\a\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\x19\n" +
+	"\x05topic\x18\x03 \x01(\tH\x00R\x05topic\x88\x01\x01B\b\n" +
+	"\x06_topic\"\xc6\a\n" +
 	"\x1dConsumerGroupHeartbeatRequest\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12!\n" +
@@ -5615,6 +5680,7 @@ func file_barnabas_v1_group_service_proto_init() {
 		(*SubscribeRequest_Alive)(nil),
 		(*SubscribeRequest_Rebalance)(nil),
 	}
+	file_barnabas_v1_group_service_proto_msgTypes[2].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[14].OneofWrappers = []any{
 		(*SubscribeResponse_Joined)(nil),
@@ -5626,6 +5692,7 @@ func file_barnabas_v1_group_service_proto_init() {
 		(*SubscribeResponse_Sought)(nil),
 		(*SubscribeResponse_PartitionError)(nil),
 	}
+	file_barnabas_v1_group_service_proto_msgTypes[22].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[23].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[29].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[31].OneofWrappers = []any{}

@@ -706,7 +706,12 @@ type ProduceStreamRequest struct {
 	Request *ProduceRequest `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	// The client takes the results of one request in several answers, so that entries which are done need
 	// not wait for others that are slow. A server may answer at once all the same.
-	AnswerEarly   bool `protobuf:"varint,3,opt,name=answer_early,json=answerEarly,proto3" json:"answer_early,omitempty"`
+	AnswerEarly bool `protobuf:"varint,3,opt,name=answer_early,json=answerEarly,proto3" json:"answer_early,omitempty"`
+	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+	// at least.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -762,6 +767,13 @@ func (x *ProduceStreamRequest) GetAnswerEarly() bool {
 	return false
 }
 
+func (x *ProduceStreamRequest) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
+}
+
 // One answer on a ProduceStream.
 type ProduceStreamResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -772,7 +784,10 @@ type ProduceStreamResponse struct {
 	// Set when the request as a whole was refused; the stream goes on.
 	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	// Other results of this request follow under the same correlation id. Never without `answer_early`.
-	More          bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,6 +850,13 @@ func (x *ProduceStreamResponse) GetMore() bool {
 	return false
 }
 
+func (x *ProduceStreamResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
+}
+
 // What a client says on a Fetch stream.
 type FetchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -845,7 +867,12 @@ type FetchRequest struct {
 	//	*FetchRequest_Subscribe
 	//	*FetchRequest_Unsubscribe
 	//	*FetchRequest_Credit
-	Request       isFetchRequest_Request `protobuf_oneof:"request"`
+	Request isFetchRequest_Request `protobuf_oneof:"request"`
+	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+	// at least.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -912,6 +939,13 @@ func (x *FetchRequest) GetCredit() *FetchCredit {
 		}
 	}
 	return nil
+}
+
+func (x *FetchRequest) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
 }
 
 type isFetchRequest_Request interface {
@@ -1219,8 +1253,12 @@ type FetchResponse struct {
 	PreferredReadReplica *int32 `protobuf:"varint,11,opt,name=preferred_read_replica,json=preferredReadReplica,proto3,oneof" json:"preferred_read_replica,omitempty"`
 	// The caller is over its quota: the next batches follow after this many milliseconds. Absent: it is not.
 	ThrottleTimeMs *int32 `protobuf:"varint,12,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
+	// repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchResponse) Reset() {
@@ -1335,6 +1373,13 @@ func (x *FetchResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *FetchResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
 }
 
 // Where a log parts from what a client has read of it.
@@ -1518,7 +1563,7 @@ type ConsumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partitions to read; empty means all.
+	// Partitions to read. Empty means all; without stop_at_end a gateway then also reads partitions that are added later.
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	// Where to begin; default the end.
 	Start *StartPosition `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`
@@ -1532,7 +1577,9 @@ type ConsumeRequest struct {
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel" json:"isolation_level,omitempty"`
 	// The rack in which the client stands (Kafka's client.rack); absent or empty if it does not say. Brokers
 	// that follow then serve the call too, up to the high watermark that they know.
-	Rack          *string `protobuf:"bytes,7,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
+	Rack *string `protobuf:"bytes,7,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
+	// Resumes an earlier call from the positions that it reported. Absent: every partition begins at `start`.
+	Positions     *ConsumePositions `protobuf:"bytes,8,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1616,6 +1663,13 @@ func (x *ConsumeRequest) GetRack() string {
 	return ""
 }
 
+func (x *ConsumeRequest) GetPositions() *ConsumePositions {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
 // Some records.
 type ConsumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1626,8 +1680,16 @@ type ConsumeResponse struct {
 	Partitions []*ConsumedPartition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Where partitions stand before the records of this message. Each partition's starting position is reported before
+	// or with its first record. A later position is reported when it passes offsets without records, such as transaction
+	// markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position to
+	// `offset + 1` with each record, and pass the result in the next request. Absent: nothing to report.
+	Positions *ConsumePositions `protobuf:"bytes,4,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConsumeResponse) Reset() {
@@ -1681,6 +1743,142 @@ func (x *ConsumeResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
+func (x *ConsumeResponse) GetPositions() *ConsumePositions {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
+}
+
+// A reader's progress in a topic: reported by Consume, and passed back to resume.
+type ConsumePositions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most one for each partition. In a request, a partition that is not being read is INVALID_REQUEST, and an offset
+	// outside the log fails the call with OFFSET_OUT_OF_RANGE.
+	Partitions []*ConsumePosition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The topic's id; always set in responses. If the topic has been deleted and created again, a request with the old id
+	// fails with INCONSISTENT_TOPIC_ID. Empty in a request: the topic that has the name now.
+	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// Where partitions without a position begin: those that could not be read yet, and those that are added later. Always
+	// set in responses; keep the last one. Absent in a request: the request's `start`.
+	DefaultStart  *StartPosition `protobuf:"bytes,3,opt,name=default_start,json=defaultStart,proto3" json:"default_start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumePositions) Reset() {
+	*x = ConsumePositions{}
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumePositions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumePositions) ProtoMessage() {}
+
+func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumePositions.ProtoReflect.Descriptor instead.
+func (*ConsumePositions) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ConsumePositions) GetPartitions() []*ConsumePosition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *ConsumePositions) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
+func (x *ConsumePositions) GetDefaultStart() *StartPosition {
+	if x != nil {
+		return x.DefaultStart
+	}
+	return nil
+}
+
+// A reader's position in one partition.
+type ConsumePosition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Partition, from 0.
+	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The next offset to read.
+	Offset        int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumePosition) Reset() {
+	*x = ConsumePosition{}
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumePosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumePosition) ProtoMessage() {}
+
+func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumePosition.ProtoReflect.Descriptor instead.
+func (*ConsumePosition) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ConsumePosition) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *ConsumePosition) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // Whether a partition of a Consume call can be read.
 type ConsumedPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1695,7 +1893,7 @@ type ConsumedPartition struct {
 
 func (x *ConsumedPartition) Reset() {
 	*x = ConsumedPartition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1905,7 @@ func (x *ConsumedPartition) String() string {
 func (*ConsumedPartition) ProtoMessage() {}
 
 func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1918,7 @@ func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumedPartition.ProtoReflect.Descriptor instead.
 func (*ConsumedPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConsumedPartition) GetPartition() int32 {
@@ -1750,7 +1948,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1960,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1973,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListOffsetsRequest) GetEntries() []*ListOffsetsEntry {
@@ -1826,7 +2024,7 @@ type ListOffsetsEntry struct {
 
 func (x *ListOffsetsEntry) Reset() {
 	*x = ListOffsetsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +2036,7 @@ func (x *ListOffsetsEntry) String() string {
 func (*ListOffsetsEntry) ProtoMessage() {}
 
 func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +2049,7 @@ func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsEntry.ProtoReflect.Descriptor instead.
 func (*ListOffsetsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListOffsetsEntry) GetTopic() string {
@@ -2050,7 +2248,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2062,7 +2260,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2075,7 +2273,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListOffsetsResponse) GetResults() []*ListOffsetsResult {
@@ -2106,7 +2304,7 @@ type ListOffsetsResult struct {
 
 func (x *ListOffsetsResult) Reset() {
 	*x = ListOffsetsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2316,7 @@ func (x *ListOffsetsResult) String() string {
 func (*ListOffsetsResult) ProtoMessage() {}
 
 func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2131,7 +2329,7 @@ func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResult.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListOffsetsResult) GetTopic() string {
@@ -2185,7 +2383,7 @@ type InitProducerIdRequest struct {
 
 func (x *InitProducerIdRequest) Reset() {
 	*x = InitProducerIdRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2395,7 @@ func (x *InitProducerIdRequest) String() string {
 func (*InitProducerIdRequest) ProtoMessage() {}
 
 func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2408,7 @@ func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerIdRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
 }
 
 // A producer id that no other producer has.
@@ -2226,7 +2424,7 @@ type InitProducerIdResponse struct {
 
 func (x *InitProducerIdResponse) Reset() {
 	*x = InitProducerIdResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2436,7 @@ func (x *InitProducerIdResponse) String() string {
 func (*InitProducerIdResponse) ProtoMessage() {}
 
 func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2449,7 @@ func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerIdResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *InitProducerIdResponse) GetProducerId() int64 {
@@ -2279,7 +2477,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2489,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2502,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteRecordsRequest) GetEntries() []*DeleteRecordsEntry {
@@ -2329,7 +2527,7 @@ type DeleteRecordsEntry struct {
 
 func (x *DeleteRecordsEntry) Reset() {
 	*x = DeleteRecordsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2539,7 @@ func (x *DeleteRecordsEntry) String() string {
 func (*DeleteRecordsEntry) ProtoMessage() {}
 
 func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2552,7 @@ func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsEntry.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteRecordsEntry) GetTopic() string {
@@ -2389,7 +2587,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2599,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2612,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRecordsResponse) GetResults() []*DeleteRecordsResult {
@@ -2443,7 +2641,7 @@ type DeleteRecordsResult struct {
 
 func (x *DeleteRecordsResult) Reset() {
 	*x = DeleteRecordsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2653,7 @@ func (x *DeleteRecordsResult) String() string {
 func (*DeleteRecordsResult) ProtoMessage() {}
 
 func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2666,7 @@ func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResult.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordsResult) GetTopic() string {
@@ -2527,7 +2725,7 @@ type ReadKeyRequest struct {
 
 func (x *ReadKeyRequest) Reset() {
 	*x = ReadKeyRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2737,7 @@ func (x *ReadKeyRequest) String() string {
 func (*ReadKeyRequest) ProtoMessage() {}
 
 func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2750,7 @@ func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyRequest.ProtoReflect.Descriptor instead.
 func (*ReadKeyRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReadKeyRequest) GetTopic() string {
@@ -2617,7 +2815,7 @@ type ReadKeyResponse struct {
 
 func (x *ReadKeyResponse) Reset() {
 	*x = ReadKeyResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2827,7 @@ func (x *ReadKeyResponse) String() string {
 func (*ReadKeyResponse) ProtoMessage() {}
 
 func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2840,7 @@ func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyResponse.ProtoReflect.Descriptor instead.
 func (*ReadKeyResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadKeyResponse) GetRecords() []*ConsumedRecord {
@@ -2737,21 +2935,30 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x12log_append_time_ms\x18\x05 \x01(\x03R\x0flogAppendTimeMs\x12(\n" +
 	"\x10log_start_offset\x18\x06 \x01(\x03R\x0elogStartOffset\x12(\n" +
 	"\x05error\x18\a \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12%\n" +
-	"\x0erecord_indexes\x18\b \x03(\x05R\rrecordIndexes\"\x97\x01\n" +
+	"\x0erecord_indexes\x18\b \x03(\x05R\rrecordIndexes\"\xc8\x01\n" +
 	"\x14ProduceStreamRequest\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x125\n" +
 	"\arequest\x18\x02 \x01(\v2\x1b.barnabas.v1.ProduceRequestR\arequest\x12!\n" +
-	"\fanswer_early\x18\x03 \x01(\bR\vanswerEarly\"\xb6\x01\n" +
+	"\fanswer_early\x18\x03 \x01(\bR\vanswerEarly\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
+	"\n" +
+	"_heartbeat\"\xe7\x01\n" +
 	"\x15ProduceStreamResponse\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x128\n" +
 	"\bresponse\x18\x02 \x01(\v2\x1c.barnabas.v1.ProduceResponseR\bresponse\x12(\n" +
 	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xcd\x01\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
+	"\n" +
+	"_heartbeat\"\xfe\x01\n" +
 	"\fFetchRequest\x12;\n" +
 	"\tsubscribe\x18\x01 \x01(\v2\x1b.barnabas.v1.FetchSubscribeH\x00R\tsubscribe\x12A\n" +
 	"\vunsubscribe\x18\x02 \x01(\v2\x1d.barnabas.v1.FetchUnsubscribeH\x00R\vunsubscribe\x122\n" +
-	"\x06credit\x18\x03 \x01(\v2\x18.barnabas.v1.FetchCreditH\x00R\x06creditB\t\n" +
-	"\arequest\"\xf7\x03\n" +
+	"\x06credit\x18\x03 \x01(\v2\x18.barnabas.v1.FetchCreditH\x00R\x06credit\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
+	"\arequestB\f\n" +
+	"\n" +
+	"_heartbeat\"\xf7\x03\n" +
 	"\x0eFetchSubscribe\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -2773,7 +2980,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x10FetchUnsubscribe\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"#\n" +
 	"\vFetchCredit\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\rR\x05bytes\"\xa8\x04\n" +
+	"\x05bytes\x18\x01 \x01(\rR\x05bytes\"\xd9\x04\n" +
 	"\rFetchResponse\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x18\n" +
 	"\abatches\x18\x02 \x01(\fR\abatches\x12%\n" +
@@ -2788,9 +2995,12 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\tdiverging\x18\n" +
 	" \x01(\v2\x19.barnabas.v1.DivergingLogR\tdiverging\x129\n" +
 	"\x16preferred_read_replica\x18\v \x01(\x05H\x00R\x14preferredReadReplica\x88\x01\x01\x12-\n" +
-	"\x10throttle_time_ms\x18\f \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01B\x19\n" +
+	"\x10throttle_time_ms\x18\f \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\x19\n" +
 	"\x17_preferred_read_replicaB\x13\n" +
-	"\x11_throttle_time_ms\"P\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_heartbeat\"P\n" +
 	"\fDivergingLog\x12!\n" +
 	"\fleader_epoch\x18\x01 \x01(\x05R\vleaderEpoch\x12\x1d\n" +
 	"\n" +
@@ -2801,7 +3011,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03H\x00R\x06offset\x12#\n" +
 	"\ftimestamp_ms\x18\x04 \x01(\x03H\x00R\vtimestampMsB\n" +
 	"\n" +
-	"\bposition\"\xa1\x02\n" +
+	"\bposition\"\xf1\x02\n" +
 	"\x0eConsumeRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -2812,15 +3022,33 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"maxRecords\x12\x1e\n" +
 	"\vstop_at_end\x18\x05 \x01(\bR\tstopAtEnd\x12D\n" +
 	"\x0fisolation_level\x18\x06 \x01(\x0e2\x1b.barnabas.v1.IsolationLevelR\x0eisolationLevel\x12\x17\n" +
-	"\x04rack\x18\a \x01(\tH\x00R\x04rack\x88\x01\x01B\a\n" +
-	"\x05_rack\"\xcc\x01\n" +
+	"\x04rack\x18\a \x01(\tH\x00R\x04rack\x88\x01\x01\x12@\n" +
+	"\tpositions\x18\b \x01(\v2\x1d.barnabas.v1.ConsumePositionsH\x01R\tpositions\x88\x01\x01B\a\n" +
+	"\x05_rackB\f\n" +
+	"\n" +
+	"_positions\"\xcd\x02\n" +
 	"\x0fConsumeResponse\x125\n" +
 	"\arecords\x18\x01 \x03(\v2\x1b.barnabas.v1.ConsumedRecordR\arecords\x12>\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\x1e.barnabas.v1.ConsumedPartitionR\n" +
 	"partitions\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"[\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12@\n" +
+	"\tpositions\x18\x04 \x01(\v2\x1d.barnabas.v1.ConsumePositionsH\x01R\tpositions\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_positionsB\f\n" +
+	"\n" +
+	"_heartbeat\"\xac\x01\n" +
+	"\x10ConsumePositions\x12<\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2\x1c.barnabas.v1.ConsumePositionR\n" +
+	"partitions\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12?\n" +
+	"\rdefault_start\x18\x03 \x01(\v2\x1a.barnabas.v1.StartPositionR\fdefaultStart\"G\n" +
+	"\x0fConsumePosition\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\"[\n" +
 	"\x11ConsumedPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x93\x01\n" +
@@ -2923,7 +3151,7 @@ func file_barnabas_v1_log_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_log_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(Acks)(0),                      // 0: barnabas.v1.Acks
 	(*ProduceRequest)(nil),         // 1: barnabas.v1.ProduceRequest
@@ -2944,23 +3172,25 @@ var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(*StartPosition)(nil),          // 16: barnabas.v1.StartPosition
 	(*ConsumeRequest)(nil),         // 17: barnabas.v1.ConsumeRequest
 	(*ConsumeResponse)(nil),        // 18: barnabas.v1.ConsumeResponse
-	(*ConsumedPartition)(nil),      // 19: barnabas.v1.ConsumedPartition
-	(*ListOffsetsRequest)(nil),     // 20: barnabas.v1.ListOffsetsRequest
-	(*ListOffsetsEntry)(nil),       // 21: barnabas.v1.ListOffsetsEntry
-	(*ListOffsetsResponse)(nil),    // 22: barnabas.v1.ListOffsetsResponse
-	(*ListOffsetsResult)(nil),      // 23: barnabas.v1.ListOffsetsResult
-	(*InitProducerIdRequest)(nil),  // 24: barnabas.v1.InitProducerIdRequest
-	(*InitProducerIdResponse)(nil), // 25: barnabas.v1.InitProducerIdResponse
-	(*DeleteRecordsRequest)(nil),   // 26: barnabas.v1.DeleteRecordsRequest
-	(*DeleteRecordsEntry)(nil),     // 27: barnabas.v1.DeleteRecordsEntry
-	(*DeleteRecordsResponse)(nil),  // 28: barnabas.v1.DeleteRecordsResponse
-	(*DeleteRecordsResult)(nil),    // 29: barnabas.v1.DeleteRecordsResult
-	(*ReadKeyRequest)(nil),         // 30: barnabas.v1.ReadKeyRequest
-	(*ReadKeyResponse)(nil),        // 31: barnabas.v1.ReadKeyResponse
-	(*Record)(nil),                 // 32: barnabas.v1.Record
-	(*Error)(nil),                  // 33: barnabas.v1.Error
-	(IsolationLevel)(0),            // 34: barnabas.v1.IsolationLevel
-	(*ConsumedRecord)(nil),         // 35: barnabas.v1.ConsumedRecord
+	(*ConsumePositions)(nil),       // 19: barnabas.v1.ConsumePositions
+	(*ConsumePosition)(nil),        // 20: barnabas.v1.ConsumePosition
+	(*ConsumedPartition)(nil),      // 21: barnabas.v1.ConsumedPartition
+	(*ListOffsetsRequest)(nil),     // 22: barnabas.v1.ListOffsetsRequest
+	(*ListOffsetsEntry)(nil),       // 23: barnabas.v1.ListOffsetsEntry
+	(*ListOffsetsResponse)(nil),    // 24: barnabas.v1.ListOffsetsResponse
+	(*ListOffsetsResult)(nil),      // 25: barnabas.v1.ListOffsetsResult
+	(*InitProducerIdRequest)(nil),  // 26: barnabas.v1.InitProducerIdRequest
+	(*InitProducerIdResponse)(nil), // 27: barnabas.v1.InitProducerIdResponse
+	(*DeleteRecordsRequest)(nil),   // 28: barnabas.v1.DeleteRecordsRequest
+	(*DeleteRecordsEntry)(nil),     // 29: barnabas.v1.DeleteRecordsEntry
+	(*DeleteRecordsResponse)(nil),  // 30: barnabas.v1.DeleteRecordsResponse
+	(*DeleteRecordsResult)(nil),    // 31: barnabas.v1.DeleteRecordsResult
+	(*ReadKeyRequest)(nil),         // 32: barnabas.v1.ReadKeyRequest
+	(*ReadKeyResponse)(nil),        // 33: barnabas.v1.ReadKeyResponse
+	(*Record)(nil),                 // 34: barnabas.v1.Record
+	(*Error)(nil),                  // 35: barnabas.v1.Error
+	(IsolationLevel)(0),            // 36: barnabas.v1.IsolationLevel
+	(*ConsumedRecord)(nil),         // 37: barnabas.v1.ConsumedRecord
 }
 var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	0,  // 0: barnabas.v1.ProduceRequest.acks:type_name -> barnabas.v1.Acks
@@ -2969,54 +3199,58 @@ var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	3,  // 3: barnabas.v1.ProduceEntry.conditional:type_name -> barnabas.v1.ConditionalAppend
 	5,  // 4: barnabas.v1.ConditionalAppend.records:type_name -> barnabas.v1.RecordList
 	4,  // 5: barnabas.v1.ConditionalAppend.keys:type_name -> barnabas.v1.ExpectedKey
-	32, // 6: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
+	34, // 6: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
 	7,  // 7: barnabas.v1.ProduceResponse.results:type_name -> barnabas.v1.ProduceResult
-	33, // 8: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
+	35, // 8: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
 	1,  // 9: barnabas.v1.ProduceStreamRequest.request:type_name -> barnabas.v1.ProduceRequest
 	6,  // 10: barnabas.v1.ProduceStreamResponse.response:type_name -> barnabas.v1.ProduceResponse
-	33, // 11: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
+	35, // 11: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
 	11, // 12: barnabas.v1.FetchRequest.subscribe:type_name -> barnabas.v1.FetchSubscribe
 	12, // 13: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
 	13, // 14: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
-	34, // 15: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	33, // 16: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
+	36, // 15: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	35, // 16: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
 	15, // 17: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
 	16, // 18: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
-	34, // 19: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	35, // 20: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	19, // 21: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
-	33, // 22: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
-	21, // 23: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
-	34, // 24: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	23, // 25: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
-	33, // 26: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
-	27, // 27: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
-	29, // 28: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
-	33, // 29: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
-	34, // 30: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	35, // 31: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	33, // 32: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
-	1,  // 33: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
-	8,  // 34: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
-	10, // 35: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
-	17, // 36: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
-	20, // 37: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
-	24, // 38: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
-	26, // 39: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
-	30, // 40: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
-	6,  // 41: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
-	9,  // 42: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
-	14, // 43: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
-	18, // 44: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
-	22, // 45: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
-	25, // 46: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
-	28, // 47: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
-	31, // 48: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
-	41, // [41:49] is the sub-list for method output_type
-	33, // [33:41] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	36, // 19: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	19, // 20: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
+	37, // 21: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	21, // 22: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
+	19, // 23: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
+	20, // 24: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
+	16, // 25: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
+	35, // 26: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
+	23, // 27: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
+	36, // 28: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	25, // 29: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
+	35, // 30: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
+	29, // 31: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
+	31, // 32: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
+	35, // 33: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
+	36, // 34: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	37, // 35: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	35, // 36: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
+	1,  // 37: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
+	8,  // 38: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
+	10, // 39: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
+	17, // 40: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
+	22, // 41: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
+	26, // 42: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
+	28, // 43: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
+	32, // 44: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
+	6,  // 45: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
+	9,  // 46: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
+	14, // 47: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
+	18, // 48: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
+	24, // 49: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
+	27, // 50: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
+	30, // 51: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
+	33, // 52: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
+	45, // [45:53] is the sub-list for method output_type
+	37, // [37:45] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_log_service_proto_init() }
@@ -3037,6 +3271,8 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*ConditionalAppend_Records)(nil),
 	}
 	file_barnabas_v1_log_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[7].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[9].OneofWrappers = []any{
 		(*FetchRequest_Subscribe)(nil),
 		(*FetchRequest_Unsubscribe)(nil),
@@ -3052,7 +3288,7 @@ func file_barnabas_v1_log_service_proto_init() {
 	}
 	file_barnabas_v1_log_service_proto_msgTypes[16].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[17].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[20].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[22].OneofWrappers = []any{
 		(*ListOffsetsEntry_Earliest)(nil),
 		(*ListOffsetsEntry_Latest)(nil),
 		(*ListOffsetsEntry_TimestampMs)(nil),
@@ -3063,15 +3299,15 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*ListOffsetsEntry_EarliestPendingUpload)(nil),
 		(*ListOffsetsEntry_EndOfEpoch)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[28].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[29].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[30].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_log_service_proto_rawDesc), len(file_barnabas_v1_log_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -626,8 +626,12 @@ type WatchMetadataResponse struct {
 	RemovedTopics []string `protobuf:"bytes,7,rep,name=removed_topics,json=removedTopics,proto3" json:"removed_topics,omitempty"`
 	// Offset in the metadata log after this message.
 	MetadataOffset int64 `protobuf:"varint,8,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It reports no change, and repeats cluster_id,
+	// controller_id and metadata_offset.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchMetadataResponse) Reset() {
@@ -714,6 +718,13 @@ func (x *WatchMetadataResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *WatchMetadataResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
 }
 
 // Asks about the cluster.
@@ -955,7 +966,7 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\n" +
 	"\b_time_ms\".\n" +
 	"\x14WatchMetadataRequest\x12\x16\n" +
-	"\x06topics\x18\x01 \x03(\tR\x06topics\"\xc3\x02\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\"\xf4\x02\n" +
 	"\x15WatchMetadataResponse\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12\x1d\n" +
 	"\n" +
@@ -965,7 +976,10 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\x0fremoved_brokers\x18\x05 \x03(\x05R\x0eremovedBrokers\x12*\n" +
 	"\x06topics\x18\x06 \x03(\v2\x12.barnabas.v1.TopicR\x06topics\x12%\n" +
 	"\x0eremoved_topics\x18\a \x03(\tR\rremovedTopics\x12'\n" +
-	"\x0fmetadata_offset\x18\b \x01(\x03R\x0emetadataOffset\"\x18\n" +
+	"\x0fmetadata_offset\x18\b \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
+	"\n" +
+	"_heartbeat\"\x18\n" +
 	"\x16DescribeClusterRequest\"\xf4\x01\n" +
 	"\x17DescribeClusterResponse\x12\x1d\n" +
 	"\n" +
@@ -1042,6 +1056,7 @@ func file_barnabas_v1_metadata_service_proto_init() {
 	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_metadata_service_proto_msgTypes[0].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

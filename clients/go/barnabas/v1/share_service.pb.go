@@ -203,7 +203,13 @@ type ShareConsumeRequest struct {
 	//	*ShareConsumeRequest_Start
 	//	*ShareConsumeRequest_Acknowledge
 	//	*ShareConsumeRequest_Demand
-	Request       isShareConsumeRequest_Request `protobuf_oneof:"request"`
+	//	*ShareConsumeRequest_Drain
+	Request isShareConsumeRequest_Request `protobuf_oneof:"request"`
+	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+	// at least.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,6 +278,22 @@ func (x *ShareConsumeRequest) GetDemand() *ShareDemand {
 	return nil
 }
 
+func (x *ShareConsumeRequest) GetDrain() *ShareDrain {
+	if x != nil {
+		if x, ok := x.Request.(*ShareConsumeRequest_Drain); ok {
+			return x.Drain
+		}
+	}
+	return nil
+}
+
+func (x *ShareConsumeRequest) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
+}
+
 type isShareConsumeRequest_Request interface {
 	isShareConsumeRequest_Request()
 }
@@ -291,11 +313,18 @@ type ShareConsumeRequest_Demand struct {
 	Demand *ShareDemand `protobuf:"bytes,3,opt,name=demand,proto3,oneof"`
 }
 
+type ShareConsumeRequest_Drain struct {
+	// Stops deliveries on this stream.
+	Drain *ShareDrain `protobuf:"bytes,4,opt,name=drain,proto3,oneof"`
+}
+
 func (*ShareConsumeRequest_Start) isShareConsumeRequest_Request() {}
 
 func (*ShareConsumeRequest_Acknowledge) isShareConsumeRequest_Request() {}
 
 func (*ShareConsumeRequest_Demand) isShareConsumeRequest_Request() {}
+
+func (*ShareConsumeRequest_Drain) isShareConsumeRequest_Request() {}
 
 // Begins to consume.
 type ShareStart struct {
@@ -312,9 +341,13 @@ type ShareStart struct {
 	Settings *ShareGroupSettings `protobuf:"bytes,4,opt,name=settings,proto3" json:"settings,omitempty"`
 	// Push no more records than ShareDemand asks for: for consumers that ask for some now and then, and would else hold
 	// records without working on them.
-	OnDemand      *bool `protobuf:"varint,5,opt,name=on_demand,json=onDemand,proto3,oneof" json:"on_demand,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OnDemand *bool `protobuf:"varint,5,opt,name=on_demand,json=onDemand,proto3,oneof" json:"on_demand,omitempty"`
+	// The `member_id` from `started` of this consumer's previous stream, which broke. If the coordinator has not noticed
+	// the break yet, it ends that stream and releases its records now, instead of when their locks expire. An unknown id
+	// is ignored.
+	ReplacesMemberId *string `protobuf:"bytes,6,opt,name=replaces_member_id,json=replacesMemberId,proto3,oneof" json:"replaces_member_id,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ShareStart) Reset() {
@@ -382,6 +415,13 @@ func (x *ShareStart) GetOnDemand() bool {
 	return false
 }
 
+func (x *ShareStart) GetReplacesMemberId() string {
+	if x != nil && x.ReplacesMemberId != nil {
+		return *x.ReplacesMemberId
+	}
+	return ""
+}
+
 // Asks for records, with `on_demand`.
 type ShareDemand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -438,6 +478,44 @@ func (x *ShareDemand) GetPartitions() []*TopicPartitions {
 	return nil
 }
 
+// Stops deliveries on this stream, before a shutdown or a renewal of the stream. Records that are already in flight still
+// arrive, and the consumer can still acknowledge and renew the records that it holds. There is no response.
+type ShareDrain struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareDrain) Reset() {
+	*x = ShareDrain{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareDrain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareDrain) ProtoMessage() {}
+
+func (x *ShareDrain) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareDrain.ProtoReflect.Descriptor instead.
+func (*ShareDrain) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{3}
+}
+
 // Settings of a share group. A field that is absent or 0 has the default.
 type ShareGroupSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -472,7 +550,7 @@ type ShareGroupSettings struct {
 
 func (x *ShareGroupSettings) Reset() {
 	*x = ShareGroupSettings{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +562,7 @@ func (x *ShareGroupSettings) String() string {
 func (*ShareGroupSettings) ProtoMessage() {}
 
 func (x *ShareGroupSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +575,7 @@ func (x *ShareGroupSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupSettings.ProtoReflect.Descriptor instead.
 func (*ShareGroupSettings) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ShareGroupSettings) GetDeliveryCountLimit() int32 {
@@ -591,7 +669,7 @@ type ShareAcknowledge struct {
 
 func (x *ShareAcknowledge) Reset() {
 	*x = ShareAcknowledge{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +681,7 @@ func (x *ShareAcknowledge) String() string {
 func (*ShareAcknowledge) ProtoMessage() {}
 
 func (x *ShareAcknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +694,7 @@ func (x *ShareAcknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareAcknowledge.ProtoReflect.Descriptor instead.
 func (*ShareAcknowledge) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ShareAcknowledge) GetCorrelationId() uint64 {
@@ -674,13 +752,16 @@ type ShareConsumeResponse struct {
 	Response isShareConsumeResponse_Response `protobuf_oneof:"response"`
 	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
 	ThrottleTimeMs *int32 `protobuf:"varint,4,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShareConsumeResponse) Reset() {
 	*x = ShareConsumeResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +773,7 @@ func (x *ShareConsumeResponse) String() string {
 func (*ShareConsumeResponse) ProtoMessage() {}
 
 func (x *ShareConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +786,7 @@ func (x *ShareConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ShareConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ShareConsumeResponse) GetResponse() isShareConsumeResponse_Response {
@@ -749,6 +830,13 @@ func (x *ShareConsumeResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
+func (x *ShareConsumeResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
+}
+
 type isShareConsumeResponse_Response interface {
 	isShareConsumeResponse_Response()
 }
@@ -787,7 +875,7 @@ type ShareStarted struct {
 
 func (x *ShareStarted) Reset() {
 	*x = ShareStarted{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +887,7 @@ func (x *ShareStarted) String() string {
 func (*ShareStarted) ProtoMessage() {}
 
 func (x *ShareStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +900,7 @@ func (x *ShareStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareStarted.ProtoReflect.Descriptor instead.
 func (*ShareStarted) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ShareStarted) GetMemberId() string {
@@ -840,7 +928,7 @@ type SharedRecords struct {
 
 func (x *SharedRecords) Reset() {
 	*x = SharedRecords{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +940,7 @@ func (x *SharedRecords) String() string {
 func (*SharedRecords) ProtoMessage() {}
 
 func (x *SharedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +953,7 @@ func (x *SharedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRecords.ProtoReflect.Descriptor instead.
 func (*SharedRecords) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SharedRecords) GetRecords() []*SharedRecord {
@@ -888,7 +976,7 @@ type SharedRecord struct {
 
 func (x *SharedRecord) Reset() {
 	*x = SharedRecord{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +988,7 @@ func (x *SharedRecord) String() string {
 func (*SharedRecord) ProtoMessage() {}
 
 func (x *SharedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1001,7 @@ func (x *SharedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRecord.ProtoReflect.Descriptor instead.
 func (*SharedRecord) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SharedRecord) GetRecord() *ConsumedRecord {
@@ -946,7 +1034,7 @@ type ShareAcknowledged struct {
 
 func (x *ShareAcknowledged) Reset() {
 	*x = ShareAcknowledged{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1046,7 @@ func (x *ShareAcknowledged) String() string {
 func (*ShareAcknowledged) ProtoMessage() {}
 
 func (x *ShareAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1059,7 @@ func (x *ShareAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareAcknowledged.ProtoReflect.Descriptor instead.
 func (*ShareAcknowledged) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ShareAcknowledged) GetCorrelationId() uint64 {
@@ -1004,7 +1092,7 @@ type ListShareGroupsRequest struct {
 
 func (x *ListShareGroupsRequest) Reset() {
 	*x = ListShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1104,7 @@ func (x *ListShareGroupsRequest) String() string {
 func (*ListShareGroupsRequest) ProtoMessage() {}
 
 func (x *ListShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1117,7 @@ func (x *ListShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{11}
 }
 
 // All that answered.
@@ -1045,7 +1133,7 @@ type ListShareGroupsResponse struct {
 
 func (x *ListShareGroupsResponse) Reset() {
 	*x = ListShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1145,7 @@ func (x *ListShareGroupsResponse) String() string {
 func (*ListShareGroupsResponse) ProtoMessage() {}
 
 func (x *ListShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1158,7 @@ func (x *ListShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListShareGroupsResponse) GetGroups() []*ListedShareGroup {
@@ -1100,7 +1188,7 @@ type ListedShareGroup struct {
 
 func (x *ListedShareGroup) Reset() {
 	*x = ListedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1112,7 +1200,7 @@ func (x *ListedShareGroup) String() string {
 func (*ListedShareGroup) ProtoMessage() {}
 
 func (x *ListedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1125,7 +1213,7 @@ func (x *ListedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedShareGroup.ProtoReflect.Descriptor instead.
 func (*ListedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListedShareGroup) GetGroupId() string {
@@ -1153,7 +1241,7 @@ type DescribeShareGroupsRequest struct {
 
 func (x *DescribeShareGroupsRequest) Reset() {
 	*x = DescribeShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1165,7 +1253,7 @@ func (x *DescribeShareGroupsRequest) String() string {
 func (*DescribeShareGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1178,7 +1266,7 @@ func (x *DescribeShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DescribeShareGroupsRequest) GetGroupIds() []string {
@@ -1199,7 +1287,7 @@ type DescribeShareGroupsResponse struct {
 
 func (x *DescribeShareGroupsResponse) Reset() {
 	*x = DescribeShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1299,7 @@ func (x *DescribeShareGroupsResponse) String() string {
 func (*DescribeShareGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1312,7 @@ func (x *DescribeShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DescribeShareGroupsResponse) GetGroups() []*DescribedShareGroup {
@@ -1257,7 +1345,7 @@ type DescribedShareGroup struct {
 
 func (x *DescribedShareGroup) Reset() {
 	*x = DescribedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1357,7 @@ func (x *DescribedShareGroup) String() string {
 func (*DescribedShareGroup) ProtoMessage() {}
 
 func (x *DescribedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1370,7 @@ func (x *DescribedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedShareGroup.ProtoReflect.Descriptor instead.
 func (*DescribedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribedShareGroup) GetGroupId() string {
@@ -1351,7 +1439,7 @@ type ShareGroupMember struct {
 
 func (x *ShareGroupMember) Reset() {
 	*x = ShareGroupMember{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1451,7 @@ func (x *ShareGroupMember) String() string {
 func (*ShareGroupMember) ProtoMessage() {}
 
 func (x *ShareGroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1464,7 @@ func (x *ShareGroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupMember.ProtoReflect.Descriptor instead.
 func (*ShareGroupMember) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ShareGroupMember) GetMemberId() string {
@@ -1432,7 +1520,7 @@ type ShareGroupPartition struct {
 
 func (x *ShareGroupPartition) Reset() {
 	*x = ShareGroupPartition{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1532,7 @@ func (x *ShareGroupPartition) String() string {
 func (*ShareGroupPartition) ProtoMessage() {}
 
 func (x *ShareGroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1545,7 @@ func (x *ShareGroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPartition.ProtoReflect.Descriptor instead.
 func (*ShareGroupPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShareGroupPartition) GetTopic() string {
@@ -1529,7 +1617,7 @@ type AlterShareGroupOffsetsRequest struct {
 
 func (x *AlterShareGroupOffsetsRequest) Reset() {
 	*x = AlterShareGroupOffsetsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1629,7 @@ func (x *AlterShareGroupOffsetsRequest) String() string {
 func (*AlterShareGroupOffsetsRequest) ProtoMessage() {}
 
 func (x *AlterShareGroupOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1642,7 @@ func (x *AlterShareGroupOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AlterShareGroupOffsetsRequest) GetGroupId() string {
@@ -1586,7 +1674,7 @@ type ShareGroupOffset struct {
 
 func (x *ShareGroupOffset) Reset() {
 	*x = ShareGroupOffset{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1686,7 @@ func (x *ShareGroupOffset) String() string {
 func (*ShareGroupOffset) ProtoMessage() {}
 
 func (x *ShareGroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1699,7 @@ func (x *ShareGroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupOffset.ProtoReflect.Descriptor instead.
 func (*ShareGroupOffset) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShareGroupOffset) GetTopic() string {
@@ -1646,7 +1734,7 @@ type AlterShareGroupOffsetsResponse struct {
 
 func (x *AlterShareGroupOffsetsResponse) Reset() {
 	*x = AlterShareGroupOffsetsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1746,7 @@ func (x *AlterShareGroupOffsetsResponse) String() string {
 func (*AlterShareGroupOffsetsResponse) ProtoMessage() {}
 
 func (x *AlterShareGroupOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1759,7 @@ func (x *AlterShareGroupOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AlterShareGroupOffsetsResponse) GetError() *Error {
@@ -1694,7 +1782,7 @@ type AlterShareGroupConfigRequest struct {
 
 func (x *AlterShareGroupConfigRequest) Reset() {
 	*x = AlterShareGroupConfigRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1794,7 @@ func (x *AlterShareGroupConfigRequest) String() string {
 func (*AlterShareGroupConfigRequest) ProtoMessage() {}
 
 func (x *AlterShareGroupConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1807,7 @@ func (x *AlterShareGroupConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupConfigRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupConfigRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AlterShareGroupConfigRequest) GetGroupId() string {
@@ -1747,7 +1835,7 @@ type AlterShareGroupConfigResponse struct {
 
 func (x *AlterShareGroupConfigResponse) Reset() {
 	*x = AlterShareGroupConfigResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1847,7 @@ func (x *AlterShareGroupConfigResponse) String() string {
 func (*AlterShareGroupConfigResponse) ProtoMessage() {}
 
 func (x *AlterShareGroupConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1860,7 @@ func (x *AlterShareGroupConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupConfigResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupConfigResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AlterShareGroupConfigResponse) GetError() *Error {
@@ -1793,7 +1881,7 @@ type DeleteShareGroupsRequest struct {
 
 func (x *DeleteShareGroupsRequest) Reset() {
 	*x = DeleteShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +1893,7 @@ func (x *DeleteShareGroupsRequest) String() string {
 func (*DeleteShareGroupsRequest) ProtoMessage() {}
 
 func (x *DeleteShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +1906,7 @@ func (x *DeleteShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteShareGroupsRequest) GetGroupIds() []string {
@@ -1839,7 +1927,7 @@ type DeleteShareGroupsResponse struct {
 
 func (x *DeleteShareGroupsResponse) Reset() {
 	*x = DeleteShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1939,7 @@ func (x *DeleteShareGroupsResponse) String() string {
 func (*DeleteShareGroupsResponse) ProtoMessage() {}
 
 func (x *DeleteShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +1952,7 @@ func (x *DeleteShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteShareGroupsResponse) GetGroups() []*DeletedShareGroup {
@@ -1887,7 +1975,7 @@ type DeletedShareGroup struct {
 
 func (x *DeletedShareGroup) Reset() {
 	*x = DeletedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +1987,7 @@ func (x *DeletedShareGroup) String() string {
 func (*DeletedShareGroup) ProtoMessage() {}
 
 func (x *DeletedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2000,7 @@ func (x *DeletedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedShareGroup.ProtoReflect.Descriptor instead.
 func (*DeletedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeletedShareGroup) GetGroupId() string {
@@ -1940,7 +2028,7 @@ type ReadShareGroupStateRequest struct {
 
 func (x *ReadShareGroupStateRequest) Reset() {
 	*x = ReadShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1952,7 +2040,7 @@ func (x *ReadShareGroupStateRequest) String() string {
 func (*ReadShareGroupStateRequest) ProtoMessage() {}
 
 func (x *ReadShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1965,7 +2053,7 @@ func (x *ReadShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*ReadShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReadShareGroupStateRequest) GetGroupId() string {
@@ -1988,7 +2076,7 @@ type ReadShareGroupStateResponse struct {
 
 func (x *ReadShareGroupStateResponse) Reset() {
 	*x = ReadShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2088,7 @@ func (x *ReadShareGroupStateResponse) String() string {
 func (*ReadShareGroupStateResponse) ProtoMessage() {}
 
 func (x *ReadShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2101,7 @@ func (x *ReadShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*ReadShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReadShareGroupStateResponse) GetState() *ShareGroupState {
@@ -2051,7 +2139,7 @@ type ShareGroupState struct {
 
 func (x *ShareGroupState) Reset() {
 	*x = ShareGroupState{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2151,7 @@ func (x *ShareGroupState) String() string {
 func (*ShareGroupState) ProtoMessage() {}
 
 func (x *ShareGroupState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2164,7 @@ func (x *ShareGroupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupState.ProtoReflect.Descriptor instead.
 func (*ShareGroupState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShareGroupState) GetGroupId() string {
@@ -2133,7 +2221,7 @@ type ShareGroupPartitionState struct {
 
 func (x *ShareGroupPartitionState) Reset() {
 	*x = ShareGroupPartitionState{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2233,7 @@ func (x *ShareGroupPartitionState) String() string {
 func (*ShareGroupPartitionState) ProtoMessage() {}
 
 func (x *ShareGroupPartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2246,7 @@ func (x *ShareGroupPartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPartitionState.ProtoReflect.Descriptor instead.
 func (*ShareGroupPartitionState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ShareGroupPartitionState) GetTopic() string {
@@ -2211,7 +2299,7 @@ type ShareGroupPage struct {
 
 func (x *ShareGroupPage) Reset() {
 	*x = ShareGroupPage{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2311,7 @@ func (x *ShareGroupPage) String() string {
 func (*ShareGroupPage) ProtoMessage() {}
 
 func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2324,7 @@ func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPage.ProtoReflect.Descriptor instead.
 func (*ShareGroupPage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ShareGroupPage) GetPage() int64 {
@@ -2277,7 +2365,7 @@ type ShareGroupTry struct {
 
 func (x *ShareGroupTry) Reset() {
 	*x = ShareGroupTry{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2289,7 +2377,7 @@ func (x *ShareGroupTry) String() string {
 func (*ShareGroupTry) ProtoMessage() {}
 
 func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2302,7 +2390,7 @@ func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupTry.ProtoReflect.Descriptor instead.
 func (*ShareGroupTry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ShareGroupTry) GetIndex() int32 {
@@ -2344,7 +2432,7 @@ type WriteShareGroupStateRequest struct {
 
 func (x *WriteShareGroupStateRequest) Reset() {
 	*x = WriteShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2444,7 @@ func (x *WriteShareGroupStateRequest) String() string {
 func (*WriteShareGroupStateRequest) ProtoMessage() {}
 
 func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2457,7 @@ func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WriteShareGroupStateRequest) GetState() *ShareGroupState {
@@ -2390,7 +2478,7 @@ type WriteShareGroupStateResponse struct {
 
 func (x *WriteShareGroupStateResponse) Reset() {
 	*x = WriteShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2490,7 @@ func (x *WriteShareGroupStateResponse) String() string {
 func (*WriteShareGroupStateResponse) ProtoMessage() {}
 
 func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2503,7 @@ func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WriteShareGroupStateResponse) GetError() *Error {
@@ -2429,12 +2517,16 @@ var File_barnabas_v1_share_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1fbarnabas/v1/share_service.proto\x12\vbarnabas.v1\x1a\x1fbarnabas/v1/admin_service.proto\x1a\x17barnabas/v1/error.proto\x1a\x18barnabas/v1/record.proto\"\xc8\x01\n" +
+	"\x1fbarnabas/v1/share_service.proto\x12\vbarnabas.v1\x1a\x1fbarnabas/v1/admin_service.proto\x1a\x17barnabas/v1/error.proto\x1a\x18barnabas/v1/record.proto\"\xaa\x02\n" +
 	"\x13ShareConsumeRequest\x12/\n" +
 	"\x05start\x18\x01 \x01(\v2\x17.barnabas.v1.ShareStartH\x00R\x05start\x12A\n" +
 	"\vacknowledge\x18\x02 \x01(\v2\x1d.barnabas.v1.ShareAcknowledgeH\x00R\vacknowledge\x122\n" +
-	"\x06demand\x18\x03 \x01(\v2\x18.barnabas.v1.ShareDemandH\x00R\x06demandB\t\n" +
-	"\arequest\"\xcd\x01\n" +
+	"\x06demand\x18\x03 \x01(\v2\x18.barnabas.v1.ShareDemandH\x00R\x06demand\x12/\n" +
+	"\x05drain\x18\x04 \x01(\v2\x17.barnabas.v1.ShareDrainH\x00R\x05drain\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
+	"\arequestB\f\n" +
+	"\n" +
+	"_heartbeat\"\x97\x02\n" +
 	"\n" +
 	"ShareStart\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x16\n" +
@@ -2442,14 +2534,18 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\vmax_records\x18\x03 \x01(\x05R\n" +
 	"maxRecords\x12;\n" +
 	"\bsettings\x18\x04 \x01(\v2\x1f.barnabas.v1.ShareGroupSettingsR\bsettings\x12 \n" +
-	"\ton_demand\x18\x05 \x01(\bH\x00R\bonDemand\x88\x01\x01B\f\n" +
+	"\ton_demand\x18\x05 \x01(\bH\x00R\bonDemand\x88\x01\x01\x121\n" +
+	"\x12replaces_member_id\x18\x06 \x01(\tH\x01R\x10replacesMemberId\x88\x01\x01B\f\n" +
 	"\n" +
-	"_on_demand\"e\n" +
+	"_on_demandB\x15\n" +
+	"\x13_replaces_member_id\"e\n" +
 	"\vShareDemand\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x05R\arecords\x12<\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\n" +
-	"partitions\"\xc1\x05\n" +
+	"partitions\"\f\n" +
+	"\n" +
+	"ShareDrain\"\xc1\x05\n" +
 	"\x12ShareGroupSettings\x120\n" +
 	"\x14delivery_count_limit\x18\x01 \x01(\x05R\x12deliveryCountLimit\x125\n" +
 	"\x17record_lock_duration_ms\x18\x02 \x01(\x05R\x14recordLockDurationMs\x12-\n" +
@@ -2472,15 +2568,18 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x18\n" +
 	"\aoffsets\x18\x04 \x03(\x03R\aoffsets\x120\n" +
 	"\x04type\x18\x05 \x01(\x0e2\x1c.barnabas.v1.AcknowledgeTypeR\x04type\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x9b\x02\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xcc\x02\n" +
 	"\x14ShareConsumeResponse\x125\n" +
 	"\astarted\x18\x01 \x01(\v2\x19.barnabas.v1.ShareStartedH\x00R\astarted\x126\n" +
 	"\arecords\x18\x02 \x01(\v2\x1a.barnabas.v1.SharedRecordsH\x00R\arecords\x12D\n" +
 	"\facknowledged\x18\x03 \x01(\v2\x1e.barnabas.v1.ShareAcknowledgedH\x00R\facknowledged\x12-\n" +
-	"\x10throttle_time_ms\x18\x04 \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01B\n" +
+	"\x10throttle_time_ms\x18\x04 \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\n" +
 	"\n" +
 	"\bresponseB\x13\n" +
-	"\x11_throttle_time_ms\"b\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_heartbeat\"b\n" +
 	"\fShareStarted\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x125\n" +
 	"\x17record_lock_duration_ms\x18\x02 \x01(\x05R\x14recordLockDurationMs\"D\n" +
@@ -2626,7 +2725,7 @@ func file_barnabas_v1_share_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_share_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(ShareOrder)(0),                        // 0: barnabas.v1.ShareOrder
 	(ShareOffsetReset)(0),                  // 1: barnabas.v1.ShareOffsetReset
@@ -2634,102 +2733,104 @@ var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(*ShareConsumeRequest)(nil),            // 3: barnabas.v1.ShareConsumeRequest
 	(*ShareStart)(nil),                     // 4: barnabas.v1.ShareStart
 	(*ShareDemand)(nil),                    // 5: barnabas.v1.ShareDemand
-	(*ShareGroupSettings)(nil),             // 6: barnabas.v1.ShareGroupSettings
-	(*ShareAcknowledge)(nil),               // 7: barnabas.v1.ShareAcknowledge
-	(*ShareConsumeResponse)(nil),           // 8: barnabas.v1.ShareConsumeResponse
-	(*ShareStarted)(nil),                   // 9: barnabas.v1.ShareStarted
-	(*SharedRecords)(nil),                  // 10: barnabas.v1.SharedRecords
-	(*SharedRecord)(nil),                   // 11: barnabas.v1.SharedRecord
-	(*ShareAcknowledged)(nil),              // 12: barnabas.v1.ShareAcknowledged
-	(*ListShareGroupsRequest)(nil),         // 13: barnabas.v1.ListShareGroupsRequest
-	(*ListShareGroupsResponse)(nil),        // 14: barnabas.v1.ListShareGroupsResponse
-	(*ListedShareGroup)(nil),               // 15: barnabas.v1.ListedShareGroup
-	(*DescribeShareGroupsRequest)(nil),     // 16: barnabas.v1.DescribeShareGroupsRequest
-	(*DescribeShareGroupsResponse)(nil),    // 17: barnabas.v1.DescribeShareGroupsResponse
-	(*DescribedShareGroup)(nil),            // 18: barnabas.v1.DescribedShareGroup
-	(*ShareGroupMember)(nil),               // 19: barnabas.v1.ShareGroupMember
-	(*ShareGroupPartition)(nil),            // 20: barnabas.v1.ShareGroupPartition
-	(*AlterShareGroupOffsetsRequest)(nil),  // 21: barnabas.v1.AlterShareGroupOffsetsRequest
-	(*ShareGroupOffset)(nil),               // 22: barnabas.v1.ShareGroupOffset
-	(*AlterShareGroupOffsetsResponse)(nil), // 23: barnabas.v1.AlterShareGroupOffsetsResponse
-	(*AlterShareGroupConfigRequest)(nil),   // 24: barnabas.v1.AlterShareGroupConfigRequest
-	(*AlterShareGroupConfigResponse)(nil),  // 25: barnabas.v1.AlterShareGroupConfigResponse
-	(*DeleteShareGroupsRequest)(nil),       // 26: barnabas.v1.DeleteShareGroupsRequest
-	(*DeleteShareGroupsResponse)(nil),      // 27: barnabas.v1.DeleteShareGroupsResponse
-	(*DeletedShareGroup)(nil),              // 28: barnabas.v1.DeletedShareGroup
-	(*ReadShareGroupStateRequest)(nil),     // 29: barnabas.v1.ReadShareGroupStateRequest
-	(*ReadShareGroupStateResponse)(nil),    // 30: barnabas.v1.ReadShareGroupStateResponse
-	(*ShareGroupState)(nil),                // 31: barnabas.v1.ShareGroupState
-	(*ShareGroupPartitionState)(nil),       // 32: barnabas.v1.ShareGroupPartitionState
-	(*ShareGroupPage)(nil),                 // 33: barnabas.v1.ShareGroupPage
-	(*ShareGroupTry)(nil),                  // 34: barnabas.v1.ShareGroupTry
-	(*WriteShareGroupStateRequest)(nil),    // 35: barnabas.v1.WriteShareGroupStateRequest
-	(*WriteShareGroupStateResponse)(nil),   // 36: barnabas.v1.WriteShareGroupStateResponse
-	(*TopicPartitions)(nil),                // 37: barnabas.v1.TopicPartitions
-	(IsolationLevel)(0),                    // 38: barnabas.v1.IsolationLevel
-	(*ConsumedRecord)(nil),                 // 39: barnabas.v1.ConsumedRecord
-	(*Error)(nil),                          // 40: barnabas.v1.Error
+	(*ShareDrain)(nil),                     // 6: barnabas.v1.ShareDrain
+	(*ShareGroupSettings)(nil),             // 7: barnabas.v1.ShareGroupSettings
+	(*ShareAcknowledge)(nil),               // 8: barnabas.v1.ShareAcknowledge
+	(*ShareConsumeResponse)(nil),           // 9: barnabas.v1.ShareConsumeResponse
+	(*ShareStarted)(nil),                   // 10: barnabas.v1.ShareStarted
+	(*SharedRecords)(nil),                  // 11: barnabas.v1.SharedRecords
+	(*SharedRecord)(nil),                   // 12: barnabas.v1.SharedRecord
+	(*ShareAcknowledged)(nil),              // 13: barnabas.v1.ShareAcknowledged
+	(*ListShareGroupsRequest)(nil),         // 14: barnabas.v1.ListShareGroupsRequest
+	(*ListShareGroupsResponse)(nil),        // 15: barnabas.v1.ListShareGroupsResponse
+	(*ListedShareGroup)(nil),               // 16: barnabas.v1.ListedShareGroup
+	(*DescribeShareGroupsRequest)(nil),     // 17: barnabas.v1.DescribeShareGroupsRequest
+	(*DescribeShareGroupsResponse)(nil),    // 18: barnabas.v1.DescribeShareGroupsResponse
+	(*DescribedShareGroup)(nil),            // 19: barnabas.v1.DescribedShareGroup
+	(*ShareGroupMember)(nil),               // 20: barnabas.v1.ShareGroupMember
+	(*ShareGroupPartition)(nil),            // 21: barnabas.v1.ShareGroupPartition
+	(*AlterShareGroupOffsetsRequest)(nil),  // 22: barnabas.v1.AlterShareGroupOffsetsRequest
+	(*ShareGroupOffset)(nil),               // 23: barnabas.v1.ShareGroupOffset
+	(*AlterShareGroupOffsetsResponse)(nil), // 24: barnabas.v1.AlterShareGroupOffsetsResponse
+	(*AlterShareGroupConfigRequest)(nil),   // 25: barnabas.v1.AlterShareGroupConfigRequest
+	(*AlterShareGroupConfigResponse)(nil),  // 26: barnabas.v1.AlterShareGroupConfigResponse
+	(*DeleteShareGroupsRequest)(nil),       // 27: barnabas.v1.DeleteShareGroupsRequest
+	(*DeleteShareGroupsResponse)(nil),      // 28: barnabas.v1.DeleteShareGroupsResponse
+	(*DeletedShareGroup)(nil),              // 29: barnabas.v1.DeletedShareGroup
+	(*ReadShareGroupStateRequest)(nil),     // 30: barnabas.v1.ReadShareGroupStateRequest
+	(*ReadShareGroupStateResponse)(nil),    // 31: barnabas.v1.ReadShareGroupStateResponse
+	(*ShareGroupState)(nil),                // 32: barnabas.v1.ShareGroupState
+	(*ShareGroupPartitionState)(nil),       // 33: barnabas.v1.ShareGroupPartitionState
+	(*ShareGroupPage)(nil),                 // 34: barnabas.v1.ShareGroupPage
+	(*ShareGroupTry)(nil),                  // 35: barnabas.v1.ShareGroupTry
+	(*WriteShareGroupStateRequest)(nil),    // 36: barnabas.v1.WriteShareGroupStateRequest
+	(*WriteShareGroupStateResponse)(nil),   // 37: barnabas.v1.WriteShareGroupStateResponse
+	(*TopicPartitions)(nil),                // 38: barnabas.v1.TopicPartitions
+	(IsolationLevel)(0),                    // 39: barnabas.v1.IsolationLevel
+	(*ConsumedRecord)(nil),                 // 40: barnabas.v1.ConsumedRecord
+	(*Error)(nil),                          // 41: barnabas.v1.Error
 }
 var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	4,  // 0: barnabas.v1.ShareConsumeRequest.start:type_name -> barnabas.v1.ShareStart
-	7,  // 1: barnabas.v1.ShareConsumeRequest.acknowledge:type_name -> barnabas.v1.ShareAcknowledge
+	8,  // 1: barnabas.v1.ShareConsumeRequest.acknowledge:type_name -> barnabas.v1.ShareAcknowledge
 	5,  // 2: barnabas.v1.ShareConsumeRequest.demand:type_name -> barnabas.v1.ShareDemand
-	6,  // 3: barnabas.v1.ShareStart.settings:type_name -> barnabas.v1.ShareGroupSettings
-	37, // 4: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
-	0,  // 5: barnabas.v1.ShareGroupSettings.order:type_name -> barnabas.v1.ShareOrder
-	1,  // 6: barnabas.v1.ShareGroupSettings.auto_offset_reset:type_name -> barnabas.v1.ShareOffsetReset
-	38, // 7: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	2,  // 8: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
-	9,  // 9: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
-	10, // 10: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
-	12, // 11: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
-	11, // 12: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
-	39, // 13: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
-	40, // 14: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
-	15, // 15: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
-	40, // 16: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
-	18, // 17: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
-	6,  // 18: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
-	19, // 19: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
-	20, // 20: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
-	40, // 21: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
-	6,  // 22: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
-	22, // 23: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
-	40, // 24: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
-	6,  // 25: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
-	40, // 26: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
-	28, // 27: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
-	40, // 28: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
-	31, // 29: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
-	40, // 30: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	6,  // 31: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
-	6,  // 32: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
-	32, // 33: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
-	33, // 34: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
-	34, // 35: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
-	31, // 36: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
-	40, // 37: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	3,  // 38: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
-	13, // 39: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
-	16, // 40: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
-	21, // 41: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
-	24, // 42: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
-	26, // 43: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
-	29, // 44: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
-	35, // 45: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
-	8,  // 46: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
-	14, // 47: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
-	17, // 48: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
-	23, // 49: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
-	25, // 50: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
-	27, // 51: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
-	30, // 52: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
-	36, // 53: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
-	46, // [46:54] is the sub-list for method output_type
-	38, // [38:46] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	6,  // 3: barnabas.v1.ShareConsumeRequest.drain:type_name -> barnabas.v1.ShareDrain
+	7,  // 4: barnabas.v1.ShareStart.settings:type_name -> barnabas.v1.ShareGroupSettings
+	38, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
+	0,  // 6: barnabas.v1.ShareGroupSettings.order:type_name -> barnabas.v1.ShareOrder
+	1,  // 7: barnabas.v1.ShareGroupSettings.auto_offset_reset:type_name -> barnabas.v1.ShareOffsetReset
+	39, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	2,  // 9: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
+	10, // 10: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
+	11, // 11: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
+	13, // 12: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
+	12, // 13: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
+	40, // 14: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
+	41, // 15: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
+	16, // 16: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
+	41, // 17: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
+	19, // 18: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
+	7,  // 19: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
+	20, // 20: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
+	21, // 21: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
+	41, // 22: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
+	7,  // 23: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
+	23, // 24: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
+	41, // 25: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
+	7,  // 26: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
+	41, // 27: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
+	29, // 28: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
+	41, // 29: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
+	32, // 30: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
+	41, // 31: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	7,  // 32: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
+	7,  // 33: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
+	33, // 34: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
+	34, // 35: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
+	35, // 36: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
+	32, // 37: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
+	41, // 38: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	3,  // 39: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
+	14, // 40: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
+	17, // 41: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
+	22, // 42: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
+	25, // 43: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
+	27, // 44: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
+	30, // 45: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
+	36, // 46: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
+	9,  // 47: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
+	15, // 48: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
+	18, // 49: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
+	24, // 50: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
+	26, // 51: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
+	28, // 52: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
+	31, // 53: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
+	37, // 54: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
+	47, // [47:55] is the sub-list for method output_type
+	39, // [39:47] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_share_service_proto_init() }
@@ -2744,22 +2845,23 @@ func file_barnabas_v1_share_service_proto_init() {
 		(*ShareConsumeRequest_Start)(nil),
 		(*ShareConsumeRequest_Acknowledge)(nil),
 		(*ShareConsumeRequest_Demand)(nil),
+		(*ShareConsumeRequest_Drain)(nil),
 	}
 	file_barnabas_v1_share_service_proto_msgTypes[1].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[3].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[5].OneofWrappers = []any{
+	file_barnabas_v1_share_service_proto_msgTypes[4].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[6].OneofWrappers = []any{
 		(*ShareConsumeResponse_Started)(nil),
 		(*ShareConsumeResponse_Records)(nil),
 		(*ShareConsumeResponse_Acknowledged)(nil),
 	}
-	file_barnabas_v1_share_service_proto_msgTypes[28].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_share_service_proto_rawDesc), len(file_barnabas_v1_share_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -84,7 +84,10 @@ type ExecuteResponse struct {
 	// Some rows.
 	Rows []*SqlRow `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
 	// What a statement has done, or what there is to know of its result. Empty: nothing.
-	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +141,13 @@ func (x *ExecuteResponse) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *ExecuteResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
 }
 
 // A column of a result.
@@ -258,11 +268,14 @@ const file_barnabas_v1_sql_service_proto_rawDesc = "" +
 	"\x1dbarnabas/v1/sql_service.proto\x12\vbarnabas.v1\"I\n" +
 	"\x0eExecuteRequest\x12\x10\n" +
 	"\x03sql\x18\x01 \x01(\tR\x03sql\x12%\n" +
-	"\x0efrom_beginning\x18\x02 \x01(\bR\rfromBeginning\"\x86\x01\n" +
+	"\x0efrom_beginning\x18\x02 \x01(\bR\rfromBeginning\"\xb7\x01\n" +
 	"\x0fExecuteResponse\x120\n" +
 	"\acolumns\x18\x01 \x03(\v2\x16.barnabas.v1.SqlColumnR\acolumns\x12'\n" +
 	"\x04rows\x18\x02 \x03(\v2\x13.barnabas.v1.SqlRowR\x04rows\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"3\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
+	"\n" +
+	"_heartbeat\"3\n" +
 	"\tSqlColumn\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\"6\n" +
@@ -310,6 +323,7 @@ func file_barnabas_v1_sql_service_proto_init() {
 	if File_barnabas_v1_sql_service_proto != nil {
 		return
 	}
+	file_barnabas_v1_sql_service_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -22,7 +22,7 @@ export interface AuthenticateRequest {
 export interface AuthenticateResponse {
   /** The server-first-message, then the server-final-message, by which the client knows the server. */
   message: string;
-  /** After the first step: to be sent with the second, within 30 seconds and over the same connection. */
+  /** After the first step: to be sent with the second, within 30 seconds, to any node of the cluster. */
   state: string;
   /** After the second step: what to send as `authorization: Bearer TOKEN`. */
   token: string;

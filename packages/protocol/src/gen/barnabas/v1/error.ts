@@ -156,7 +156,15 @@ export interface Error {
     | AppendConflict
     | undefined;
   /** Of SchemaService: the number that Confluent's Schema Registry has for it, such as 40401. */
-  registryCode?: number | undefined;
+  registryCode?:
+    | number
+    | undefined;
+  /**
+   * Whether the same request may succeed if it is sent again, after a backoff and at any gateway. REQUEST_TIMED_OUT,
+   * NETWORK_EXCEPTION and NOT_ENOUGH_REPLICAS_AFTER_APPEND leave the outcome unknown: retry a write only with a request
+   * id or a sequence number. A failed call also has this in the trailer `barnabas-retriable`. Absent from older servers.
+   */
+  retriable?: boolean | undefined;
 }
 
 /** Why a conditional append was refused. */
@@ -176,7 +184,14 @@ export interface CurrentLeader {
 }
 
 function createBaseError(): Error {
-  return { code: 0, message: "", currentLeader: undefined, conflict: undefined, registryCode: undefined };
+  return {
+    code: 0,
+    message: "",
+    currentLeader: undefined,
+    conflict: undefined,
+    registryCode: undefined,
+    retriable: undefined,
+  };
 }
 
 export const Error = {
@@ -195,6 +210,9 @@ export const Error = {
     }
     if (message.registryCode !== undefined) {
       writer.uint32(40).int32(message.registryCode);
+    }
+    if (message.retriable !== undefined) {
+      writer.uint32(48).bool(message.retriable);
     }
     return writer;
   },
@@ -241,6 +259,13 @@ export const Error = {
 
           message.registryCode = reader.int32();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.retriable = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -264,6 +289,7 @@ export const Error = {
       ? AppendConflict.fromPartial(object.conflict)
       : undefined;
     message.registryCode = object.registryCode ?? undefined;
+    message.retriable = object.retriable ?? undefined;
     return message;
   },
 };

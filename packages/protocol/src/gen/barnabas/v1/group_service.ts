@@ -97,6 +97,13 @@ export interface SubscribeRequest {
     | { $case: "alive"; alive: SubscribeAlive }
     | { $case: "rebalance"; rebalance: SubscribeRebalance }
     | undefined;
+  /**
+   * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+   * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+   * at least. Unlike `alive`, it does not count for max_poll_interval_ms.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Joins a group, or resumes a membership. */
@@ -154,7 +161,19 @@ export interface SubscribeStart {
     | SubscribeCredit
     | undefined;
   /** Absent: a new member. */
-  resume: SubscribeResume | undefined;
+  resume:
+    | SubscribeResume
+    | undefined;
+  /**
+   * The id for a new member, chosen by the client: a UUID. If a stream breaks before `joined` arrives, the next stream
+   * with the same id and a higher `incarnation` replaces that member, whose partitions would otherwise stay unread until
+   * its session timeout. At most 255 characters. Absent or empty: the node chooses. Ignored with `resume`.
+   */
+  memberId?:
+    | string
+    | undefined;
+  /** With `member_id`: 1 for the first stream, and one more for each further attempt. Absent or 0 means 1. */
+  incarnation?: number | undefined;
 }
 
 /** Takes up a membership whose stream broke. */
@@ -293,7 +312,14 @@ export interface SubscribeResponse {
     | { $case: "partitionError"; partitionError: SubscribePartitionError }
     | undefined;
   /** The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** What a resumption needs. */
@@ -398,7 +424,14 @@ export interface SubscribePartitionError {
    * stops where it is until the client seeks. A partition without a leader is named once with
    * LEADER_NOT_AVAILABLE, also where `assigned` has not given it yet.
    */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /**
+   * Set instead of `partition`, with UNKNOWN_TOPIC_OR_PARTITION, if a subscribed topic does not exist. Its partitions
+   * are assigned once it is created.
+   */
+  topic?: string | undefined;
 }
 
 /**
@@ -1047,7 +1080,7 @@ export const GroupPartition = {
 };
 
 function createBaseSubscribeRequest(): SubscribeRequest {
-  return { request: undefined };
+  return { request: undefined, heartbeat: undefined };
 }
 
 export const SubscribeRequest = {
@@ -1083,6 +1116,9 @@ export const SubscribeRequest = {
       case "rebalance":
         SubscribeRebalance.encode(message.request.rebalance, writer.uint32(82).fork()).ldelim();
         break;
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1164,6 +1200,13 @@ export const SubscribeRequest = {
 
           message.request = { $case: "rebalance", rebalance: SubscribeRebalance.decode(reader, reader.uint32()) };
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1216,6 +1259,7 @@ export const SubscribeRequest = {
     ) {
       message.request = { $case: "rebalance", rebalance: SubscribeRebalance.fromPartial(object.request.rebalance) };
     }
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
@@ -1237,6 +1281,8 @@ function createBaseSubscribeStart(): SubscribeStart {
     creditMode: 0,
     credit: undefined,
     resume: undefined,
+    memberId: undefined,
+    incarnation: undefined,
   };
 }
 
@@ -1286,6 +1332,12 @@ export const SubscribeStart = {
     }
     if (message.resume !== undefined) {
       SubscribeResume.encode(message.resume, writer.uint32(122).fork()).ldelim();
+    }
+    if (message.memberId !== undefined) {
+      writer.uint32(130).string(message.memberId);
+    }
+    if (message.incarnation !== undefined) {
+      writer.uint32(136).int32(message.incarnation);
     }
     return writer;
   },
@@ -1402,6 +1454,20 @@ export const SubscribeStart = {
 
           message.resume = SubscribeResume.decode(reader, reader.uint32());
           continue;
+        case 16:
+          if (tag !== 130) {
+            break;
+          }
+
+          message.memberId = reader.string();
+          continue;
+        case 17:
+          if (tag !== 136) {
+            break;
+          }
+
+          message.incarnation = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1435,6 +1501,8 @@ export const SubscribeStart = {
     message.resume = (object.resume !== undefined && object.resume !== null)
       ? SubscribeResume.fromPartial(object.resume)
       : undefined;
+    message.memberId = object.memberId ?? undefined;
+    message.incarnation = object.incarnation ?? undefined;
     return message;
   },
 };
@@ -2056,7 +2124,7 @@ export const SubscribeRebalance = {
 };
 
 function createBaseSubscribeResponse(): SubscribeResponse {
-  return { response: undefined, throttleTimeMs: undefined };
+  return { response: undefined, throttleTimeMs: undefined, heartbeat: undefined };
 }
 
 export const SubscribeResponse = {
@@ -2089,6 +2157,9 @@ export const SubscribeResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(72).int32(message.throttleTimeMs);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -2166,6 +2237,13 @@ export const SubscribeResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2232,6 +2310,7 @@ export const SubscribeResponse = {
       };
     }
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
@@ -2708,7 +2787,7 @@ export const SubscribeSought = {
 };
 
 function createBaseSubscribePartitionError(): SubscribePartitionError {
-  return { partition: undefined, error: undefined };
+  return { partition: undefined, error: undefined, topic: undefined };
 }
 
 export const SubscribePartitionError = {
@@ -2718,6 +2797,9 @@ export const SubscribePartitionError = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.topic !== undefined) {
+      writer.uint32(26).string(message.topic);
     }
     return writer;
   },
@@ -2743,6 +2825,13 @@ export const SubscribePartitionError = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.topic = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2761,6 +2850,7 @@ export const SubscribePartitionError = {
       ? GroupPartition.fromPartial(object.partition)
       : undefined;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.topic = object.topic ?? undefined;
     return message;
   },
 };

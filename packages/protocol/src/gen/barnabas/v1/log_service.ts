@@ -171,6 +171,13 @@ export interface ProduceStreamRequest {
    * not wait for others that are slow. A server may answer at once all the same.
    */
   answerEarly: boolean;
+  /**
+   * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+   * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+   * at least.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** One answer on a ProduceStream. */
@@ -187,6 +194,11 @@ export interface ProduceStreamResponse {
     | undefined;
   /** Other results of this request follow under the same correlation id. Never without `answer_early`. */
   more: boolean;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** What a client says on a Fetch stream. */
@@ -196,6 +208,13 @@ export interface FetchRequest {
     | { $case: "unsubscribe"; unsubscribe: FetchUnsubscribe }
     | { $case: "credit"; credit: FetchCredit }
     | undefined;
+  /**
+   * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+   * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+   * at least.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Asks for a partition's batches from an offset on. */
@@ -309,7 +328,15 @@ export interface FetchResponse {
     | number
     | undefined;
   /** The caller is over its quota: the next batches follow after this many milliseconds. Absent: it is not. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
+   * repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Where a log parts from what a client has read of it. */
@@ -334,7 +361,7 @@ export interface StartPosition {
 export interface ConsumeRequest {
   /** Topic name. */
   topic: string;
-  /** Partitions to read; empty means all. */
+  /** Partitions to read. Empty means all; without stop_at_end a gateway then also reads partitions that are added later. */
   partitions: number[];
   /** Where to begin; default the end. */
   start:
@@ -354,7 +381,11 @@ export interface ConsumeRequest {
    * The rack in which the client stands (Kafka's client.rack); absent or empty if it does not say. Brokers
    * that follow then serve the call too, up to the high watermark that they know.
    */
-  rack?: string | undefined;
+  rack?:
+    | string
+    | undefined;
+  /** Resumes an earlier call from the positions that it reported. Absent: every partition begins at `start`. */
+  positions?: ConsumePositions | undefined;
 }
 
 /** Some records. */
@@ -367,7 +398,50 @@ export interface ConsumeResponse {
    */
   partitions: ConsumedPartition[];
   /** The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /**
+   * Where partitions stand before the records of this message. Each partition's starting position is reported before
+   * or with its first record. A later position is reported when it passes offsets without records, such as transaction
+   * markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position to
+   * `offset + 1` with each record, and pass the result in the next request. Absent: nothing to report.
+   */
+  positions?:
+    | ConsumePositions
+    | undefined;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+   */
+  heartbeat?: boolean | undefined;
+}
+
+/** A reader's progress in a topic: reported by Consume, and passed back to resume. */
+export interface ConsumePositions {
+  /**
+   * At most one for each partition. In a request, a partition that is not being read is INVALID_REQUEST, and an offset
+   * outside the log fails the call with OFFSET_OUT_OF_RANGE.
+   */
+  partitions: ConsumePosition[];
+  /**
+   * The topic's id; always set in responses. If the topic has been deleted and created again, a request with the old id
+   * fails with INCONSISTENT_TOPIC_ID. Empty in a request: the topic that has the name now.
+   */
+  topicId: string;
+  /**
+   * Where partitions without a position begin: those that could not be read yet, and those that are added later. Always
+   * set in responses; keep the last one. Absent in a request: the request's `start`.
+   */
+  defaultStart: StartPosition | undefined;
+}
+
+/** A reader's position in one partition. */
+export interface ConsumePosition {
+  /** Partition, from 0. */
+  partition: number;
+  /** The next offset to read. */
+  offset: number;
 }
 
 /** Whether a partition of a Consume call can be read. */
@@ -1150,7 +1224,7 @@ export const ProduceResult = {
 };
 
 function createBaseProduceStreamRequest(): ProduceStreamRequest {
-  return { correlationId: 0, request: undefined, answerEarly: false };
+  return { correlationId: 0, request: undefined, answerEarly: false, heartbeat: undefined };
 }
 
 export const ProduceStreamRequest = {
@@ -1163,6 +1237,9 @@ export const ProduceStreamRequest = {
     }
     if (message.answerEarly !== false) {
       writer.uint32(24).bool(message.answerEarly);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1195,6 +1272,13 @@ export const ProduceStreamRequest = {
 
           message.answerEarly = reader.bool();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1214,12 +1298,13 @@ export const ProduceStreamRequest = {
       ? ProduceRequest.fromPartial(object.request)
       : undefined;
     message.answerEarly = object.answerEarly ?? false;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
 
 function createBaseProduceStreamResponse(): ProduceStreamResponse {
-  return { correlationId: 0, response: undefined, error: undefined, more: false };
+  return { correlationId: 0, response: undefined, error: undefined, more: false, heartbeat: undefined };
 }
 
 export const ProduceStreamResponse = {
@@ -1235,6 +1320,9 @@ export const ProduceStreamResponse = {
     }
     if (message.more !== false) {
       writer.uint32(32).bool(message.more);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1274,6 +1362,13 @@ export const ProduceStreamResponse = {
 
           message.more = reader.bool();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1294,12 +1389,13 @@ export const ProduceStreamResponse = {
       : undefined;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     message.more = object.more ?? false;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
 
 function createBaseFetchRequest(): FetchRequest {
-  return { request: undefined };
+  return { request: undefined, heartbeat: undefined };
 }
 
 export const FetchRequest = {
@@ -1314,6 +1410,9 @@ export const FetchRequest = {
       case "credit":
         FetchCredit.encode(message.request.credit, writer.uint32(26).fork()).ldelim();
         break;
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1346,6 +1445,13 @@ export const FetchRequest = {
 
           message.request = { $case: "credit", credit: FetchCredit.decode(reader, reader.uint32()) };
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1377,6 +1483,7 @@ export const FetchRequest = {
     if (object.request?.$case === "credit" && object.request?.credit !== undefined && object.request?.credit !== null) {
       message.request = { $case: "credit", credit: FetchCredit.fromPartial(object.request.credit) };
     }
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
@@ -1664,6 +1771,7 @@ function createBaseFetchResponse(): FetchResponse {
     diverging: undefined,
     preferredReadReplica: undefined,
     throttleTimeMs: undefined,
+    heartbeat: undefined,
   };
 }
 
@@ -1704,6 +1812,9 @@ export const FetchResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(96).int32(message.throttleTimeMs);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1799,6 +1910,13 @@ export const FetchResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1827,6 +1945,7 @@ export const FetchResponse = {
       : undefined;
     message.preferredReadReplica = object.preferredReadReplica ?? undefined;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
@@ -1996,6 +2115,7 @@ function createBaseConsumeRequest(): ConsumeRequest {
     stopAtEnd: false,
     isolationLevel: 0,
     rack: undefined,
+    positions: undefined,
   };
 }
 
@@ -2023,6 +2143,9 @@ export const ConsumeRequest = {
     }
     if (message.rack !== undefined) {
       writer.uint32(58).string(message.rack);
+    }
+    if (message.positions !== undefined) {
+      ConsumePositions.encode(message.positions, writer.uint32(66).fork()).ldelim();
     }
     return writer;
   },
@@ -2093,6 +2216,13 @@ export const ConsumeRequest = {
 
           message.rack = reader.string();
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.positions = ConsumePositions.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2116,12 +2246,15 @@ export const ConsumeRequest = {
     message.stopAtEnd = object.stopAtEnd ?? false;
     message.isolationLevel = object.isolationLevel ?? 0;
     message.rack = object.rack ?? undefined;
+    message.positions = (object.positions !== undefined && object.positions !== null)
+      ? ConsumePositions.fromPartial(object.positions)
+      : undefined;
     return message;
   },
 };
 
 function createBaseConsumeResponse(): ConsumeResponse {
-  return { records: [], partitions: [], throttleTimeMs: undefined };
+  return { records: [], partitions: [], throttleTimeMs: undefined, positions: undefined, heartbeat: undefined };
 }
 
 export const ConsumeResponse = {
@@ -2134,6 +2267,12 @@ export const ConsumeResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.positions !== undefined) {
+      ConsumePositions.encode(message.positions, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -2166,6 +2305,20 @@ export const ConsumeResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.positions = ConsumePositions.decode(reader, reader.uint32());
+          continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2183,6 +2336,135 @@ export const ConsumeResponse = {
     message.records = object.records?.map((e) => ConsumedRecord.fromPartial(e)) || [];
     message.partitions = object.partitions?.map((e) => ConsumedPartition.fromPartial(e)) || [];
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.positions = (object.positions !== undefined && object.positions !== null)
+      ? ConsumePositions.fromPartial(object.positions)
+      : undefined;
+    message.heartbeat = object.heartbeat ?? undefined;
+    return message;
+  },
+};
+
+function createBaseConsumePositions(): ConsumePositions {
+  return { partitions: [], topicId: "", defaultStart: undefined };
+}
+
+export const ConsumePositions = {
+  encode(message: ConsumePositions, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.partitions) {
+      ConsumePosition.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.topicId !== "") {
+      writer.uint32(18).string(message.topicId);
+    }
+    if (message.defaultStart !== undefined) {
+      StartPosition.encode(message.defaultStart, writer.uint32(26).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ConsumePositions {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseConsumePositions();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.partitions.push(ConsumePosition.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.topicId = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.defaultStart = StartPosition.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ConsumePositions>): ConsumePositions {
+    return ConsumePositions.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ConsumePositions>): ConsumePositions {
+    const message = createBaseConsumePositions();
+    message.partitions = object.partitions?.map((e) => ConsumePosition.fromPartial(e)) || [];
+    message.topicId = object.topicId ?? "";
+    message.defaultStart = (object.defaultStart !== undefined && object.defaultStart !== null)
+      ? StartPosition.fromPartial(object.defaultStart)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseConsumePosition(): ConsumePosition {
+  return { partition: 0, offset: 0 };
+}
+
+export const ConsumePosition = {
+  encode(message: ConsumePosition, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.partition !== 0) {
+      writer.uint32(8).int32(message.partition);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(16).int64(message.offset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ConsumePosition {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseConsumePosition();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ConsumePosition>): ConsumePosition {
+    return ConsumePosition.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ConsumePosition>): ConsumePosition {
+    const message = createBaseConsumePosition();
+    message.partition = object.partition ?? 0;
+    message.offset = object.offset ?? 0;
     return message;
   },
 };

@@ -136,6 +136,12 @@ export interface WatchMetadataResponse {
   removedTopics: string[];
   /** Offset in the metadata log after this message. */
   metadataOffset: number;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It reports no change, and repeats cluster_id,
+   * controller_id and metadata_offset.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Asks about the cluster. */
@@ -890,6 +896,7 @@ function createBaseWatchMetadataResponse(): WatchMetadataResponse {
     topics: [],
     removedTopics: [],
     metadataOffset: 0,
+    heartbeat: undefined,
   };
 }
 
@@ -920,6 +927,9 @@ export const WatchMetadataResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(64).int64(message.metadataOffset);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -997,6 +1007,13 @@ export const WatchMetadataResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1019,6 +1036,7 @@ export const WatchMetadataResponse = {
     message.topics = object.topics?.map((e) => Topic.fromPartial(e)) || [];
     message.removedTopics = object.removedTopics?.map((e) => e) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };

@@ -52,10 +52,19 @@ export enum AcknowledgeType {
 
 /** What a consumer says. */
 export interface ShareConsumeRequest {
-  request?: { $case: "start"; start: ShareStart } | { $case: "acknowledge"; acknowledge: ShareAcknowledge } | {
-    $case: "demand";
-    demand: ShareDemand;
-  } | undefined;
+  request?:
+    | { $case: "start"; start: ShareStart }
+    | { $case: "acknowledge"; acknowledge: ShareAcknowledge }
+    | { $case: "demand"; demand: ShareDemand }
+    | { $case: "drain"; drain: ShareDrain }
+    | undefined;
+  /**
+   * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+   * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+   * at least.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Begins to consume. */
@@ -80,7 +89,15 @@ export interface ShareStart {
    * Push no more records than ShareDemand asks for: for consumers that ask for some now and then, and would else hold
    * records without working on them.
    */
-  onDemand?: boolean | undefined;
+  onDemand?:
+    | boolean
+    | undefined;
+  /**
+   * The `member_id` from `started` of this consumer's previous stream, which broke. If the coordinator has not noticed
+   * the break yet, it ends that stream and releases its records now, instead of when their locks expire. An unknown id
+   * is ignored.
+   */
+  replacesMemberId?: string | undefined;
 }
 
 /** Asks for records, with `on_demand`. */
@@ -92,6 +109,13 @@ export interface ShareDemand {
    * of `start`.
    */
   partitions: TopicPartitions[];
+}
+
+/**
+ * Stops deliveries on this stream, before a shutdown or a renewal of the stream. Records that are already in flight still
+ * arrive, and the consumer can still acknowledge and renew the records that it holds. There is no response.
+ */
+export interface ShareDrain {
 }
 
 /** Settings of a share group. A field that is absent or 0 has the default. */
@@ -163,7 +187,14 @@ export interface ShareConsumeResponse {
     | { $case: "acknowledged"; acknowledged: ShareAcknowledged }
     | undefined;
   /** The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** The consumer belongs to the group. */
@@ -434,7 +465,7 @@ export interface WriteShareGroupStateResponse {
 }
 
 function createBaseShareConsumeRequest(): ShareConsumeRequest {
-  return { request: undefined };
+  return { request: undefined, heartbeat: undefined };
 }
 
 export const ShareConsumeRequest = {
@@ -449,6 +480,12 @@ export const ShareConsumeRequest = {
       case "demand":
         ShareDemand.encode(message.request.demand, writer.uint32(26).fork()).ldelim();
         break;
+      case "drain":
+        ShareDrain.encode(message.request.drain, writer.uint32(34).fork()).ldelim();
+        break;
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -481,6 +518,20 @@ export const ShareConsumeRequest = {
 
           message.request = { $case: "demand", demand: ShareDemand.decode(reader, reader.uint32()) };
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.request = { $case: "drain", drain: ShareDrain.decode(reader, reader.uint32()) };
+          continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -508,12 +559,23 @@ export const ShareConsumeRequest = {
     if (object.request?.$case === "demand" && object.request?.demand !== undefined && object.request?.demand !== null) {
       message.request = { $case: "demand", demand: ShareDemand.fromPartial(object.request.demand) };
     }
+    if (object.request?.$case === "drain" && object.request?.drain !== undefined && object.request?.drain !== null) {
+      message.request = { $case: "drain", drain: ShareDrain.fromPartial(object.request.drain) };
+    }
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
 
 function createBaseShareStart(): ShareStart {
-  return { groupId: "", topics: [], maxRecords: 0, settings: undefined, onDemand: undefined };
+  return {
+    groupId: "",
+    topics: [],
+    maxRecords: 0,
+    settings: undefined,
+    onDemand: undefined,
+    replacesMemberId: undefined,
+  };
 }
 
 export const ShareStart = {
@@ -532,6 +594,9 @@ export const ShareStart = {
     }
     if (message.onDemand !== undefined) {
       writer.uint32(40).bool(message.onDemand);
+    }
+    if (message.replacesMemberId !== undefined) {
+      writer.uint32(50).string(message.replacesMemberId);
     }
     return writer;
   },
@@ -578,6 +643,13 @@ export const ShareStart = {
 
           message.onDemand = reader.bool();
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.replacesMemberId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -599,6 +671,7 @@ export const ShareStart = {
       ? ShareGroupSettings.fromPartial(object.settings)
       : undefined;
     message.onDemand = object.onDemand ?? undefined;
+    message.replacesMemberId = object.replacesMemberId ?? undefined;
     return message;
   },
 };
@@ -655,6 +728,40 @@ export const ShareDemand = {
     const message = createBaseShareDemand();
     message.records = object.records ?? 0;
     message.partitions = object.partitions?.map((e) => TopicPartitions.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseShareDrain(): ShareDrain {
+  return {};
+}
+
+export const ShareDrain = {
+  encode(_: ShareDrain, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ShareDrain {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseShareDrain();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ShareDrain>): ShareDrain {
+    return ShareDrain.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ShareDrain>): ShareDrain {
+    const message = createBaseShareDrain();
     return message;
   },
 };
@@ -927,7 +1034,7 @@ export const ShareAcknowledge = {
 };
 
 function createBaseShareConsumeResponse(): ShareConsumeResponse {
-  return { response: undefined, throttleTimeMs: undefined };
+  return { response: undefined, throttleTimeMs: undefined, heartbeat: undefined };
 }
 
 export const ShareConsumeResponse = {
@@ -945,6 +1052,9 @@ export const ShareConsumeResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(32).int32(message.throttleTimeMs);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -983,6 +1093,13 @@ export const ShareConsumeResponse = {
           }
 
           message.throttleTimeMs = reader.int32();
+          continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -1023,6 +1140,7 @@ export const ShareConsumeResponse = {
       };
     }
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };

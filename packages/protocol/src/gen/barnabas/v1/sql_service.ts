@@ -23,6 +23,11 @@ export interface ExecuteResponse {
   rows: SqlRow[];
   /** What a statement has done, or what there is to know of its result. Empty: nothing. */
   message: string;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** A column of a result. */
@@ -101,7 +106,7 @@ export const ExecuteRequest = {
 };
 
 function createBaseExecuteResponse(): ExecuteResponse {
-  return { columns: [], rows: [], message: "" };
+  return { columns: [], rows: [], message: "", heartbeat: undefined };
 }
 
 export const ExecuteResponse = {
@@ -114,6 +119,9 @@ export const ExecuteResponse = {
     }
     if (message.message !== "") {
       writer.uint32(26).string(message.message);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -146,6 +154,13 @@ export const ExecuteResponse = {
 
           message.message = reader.string();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -163,6 +178,7 @@ export const ExecuteResponse = {
     message.columns = object.columns?.map((e) => SqlColumn.fromPartial(e)) || [];
     message.rows = object.rows?.map((e) => SqlRow.fromPartial(e)) || [];
     message.message = object.message ?? "";
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
