@@ -11,7 +11,7 @@ const nodeEdges = {
   'packages/edge-schemas': [...edgeBase, 'packages/schemas'],
   'packages/edge-sql': [...edgeBase, 'packages/sql'],
 };
-const EDGE_LIST = '^packages\\/cli\\/src\\/node\\/edges\\.ts$';
+const EDGE_LIST = '^packages\\/node\\/src\\/edges\\.ts$';
 
 /**
  * The core: what a log cannot do without, and what each part of it may import. A name without a slash is a package or service by its folder name, and
@@ -25,8 +25,12 @@ const core = {
   'packages/raft/src/core': ['packages/common'],
   'packages/raft': ['packages/raft/src/core', 'packages/common', 'packages/protocol', 'packages/store', 'packages/rpc'],
   'packages/log': ['packages/common', 'packages/protocol', 'packages/store'],
-  // rpc only in the entry points `follower` and `service`, which brokers and gateways share; cores import the main one.
+  // rpc only in the entry point `follower`, which brokers and gateways share; cores import the main one.
   'packages/metadata': ['packages/common', 'packages/protocol', 'packages/rpc'],
+  'packages/auth': ['packages/common', 'packages/protocol', 'packages/rpc'],
+  'packages/access': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/rpc'],
+  'packages/quotas': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/rpc'],
+  'packages/handlers': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/rpc'],
   'packages/client': ['packages/common', 'packages/protocol', 'packages/rpc'],
   'packages/subscribe/src/core': ['packages/common', 'packages/protocol', 'packages/client/src/group'],
   'packages/subscribe': [
@@ -36,6 +40,7 @@ const core = {
     'packages/rpc',
     'packages/client',
     'packages/metadata',
+    'packages/handlers',
   ],
   'packages/log-service': [
     'packages/common',
@@ -44,7 +49,14 @@ const core = {
     'packages/client',
     'packages/metadata',
   ],
-  'packages/schemas': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/client', 'packages/metadata'],
+  'packages/schemas': [
+    'packages/common',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/client',
+    'packages/metadata',
+    'packages/handlers',
+  ],
   'services/controller/src/core': ['packages/common', 'packages/metadata', 'packages/protocol'],
   'services/broker/src/core': ['packages/common', 'packages/metadata', 'packages/protocol', 'packages/log'],
   'services/controller': [
@@ -68,8 +80,18 @@ const core = {
     'packages/protocol',
     'packages/common',
     'packages/store',
+    'packages/handlers',
+    'packages/access',
+    'packages/quotas',
   ],
-  'packages/edge': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/client', 'packages/metadata'],
+  'packages/edge': [
+    'packages/common',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/client',
+    'packages/metadata',
+    'packages/handlers',
+  ],
   'services/gateway': [
     'packages/edge',
     'packages/log-service',
@@ -79,13 +101,14 @@ const core = {
     'packages/rpc',
     'packages/protocol',
     'packages/common',
+    'packages/handlers',
   ],
 };
 
 /** Edges: what hangs on the log and reaches it as its clients do. Nothing of the core may import one. */
 const edges = {
   ...nodeEdges,
-  'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata'],
+  'packages/kafka': ['packages/common', 'packages/protocol', 'packages/rpc', 'packages/metadata', 'packages/handlers'],
   'packages/kafka-source': [
     'packages/kafka/src/messages',
     'packages/common',
@@ -114,32 +137,46 @@ const edges = {
   'packages/connect': ['packages/client', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/schemas'],
   'packages/connectors': ['packages/connect', 'packages/protocol'],
   'packages/operator/src/core': ['packages/state/src/core'],
-  'packages/operator': ['packages/state', 'packages/common', 'packages/protocol', 'packages/rpc'],
+  'packages/operator': ['packages/state', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/auth'],
 };
 
 const table = {
   ...core,
   ...edges,
-  // These two put the others together.
-  'packages/cli': [
-    'packages/edge',
+  // These three put the others together.
+  'packages/node': [
     ...Object.keys(nodeEdges),
-    'packages/connect',
-    'packages/state',
-    'packages/operator',
-    'packages/schemas',
-    'packages/client',
-    'packages/protocol',
+    'packages/auth',
     'packages/common',
-    'packages/rpc',
-    'packages/log',
-    'packages/store',
-    'packages/metadata',
+    'packages/edge',
+    'packages/handlers',
     'packages/kafka',
     'packages/kafka-source',
-    'services/controller',
+    'packages/log',
+    'packages/metadata',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/store',
     'services/broker',
+    'services/controller',
     'services/gateway',
+  ],
+  'packages/cli': [
+    'packages/auth',
+    'packages/client',
+    'packages/common',
+    'packages/connect',
+    'packages/log',
+    'packages/metadata',
+    'packages/node',
+    'packages/operator',
+    'packages/protocol',
+    'packages/rpc',
+    'packages/schemas',
+    'packages/state',
+    'packages/store',
+    'services/broker',
+    'services/controller',
   ],
   'packages/sim': [
     'packages/raft',

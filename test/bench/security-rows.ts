@@ -1,7 +1,7 @@
 /** What security costs: TLS against plaintext, and access rules against none. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { program } from '../support/node-process.js';
 import { Subject } from './barnabas.js';
 import { median } from './measure.js';

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { command } from '../support/command';
 import { endOf, link, problemsOf } from '../support/mirrors';
 import { Nodes, until } from '../support/nodes';

@@ -4,7 +4,7 @@
  * loading an ES module uses it, so that by then it is too late to ask for more threads.
  */
 import { setFlagsFromString } from 'node:v8';
-import { HEAP_GROWTH_FLAG, THREAD_POOL_SIZE } from './runtime-tuning.js';
+import { HEAP_GROWTH_FLAG, THREAD_POOL_SIZE } from '@barnabas/node/runtime-tuning';
 
 process.env['UV_THREADPOOL_SIZE'] ??= THREAD_POOL_SIZE;
 setFlagsFromString(HEAP_GROWTH_FLAG);

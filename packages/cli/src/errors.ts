@@ -2,32 +2,10 @@
  * From whatever a command failed with to what its user reads: one line that says what is wrong and
  * what to do, with the typed code, and an exit code. No stack traces, unless BARNABAS_DEBUG is set.
  */
+import { CliError, EXIT_FAILED, EXIT_USAGE } from '@barnabas/common/exit';
 import type { BarnabasError, ErrorName } from '@barnabas/protocol';
 
-export const EXIT_OK = 0;
-export const EXIT_FAILED = 1;
-export const EXIT_USAGE = 2;
-/** As shells report a process ended by Ctrl-C. */
-export const EXIT_INTERRUPTED = 130;
-
-/** A failure in the command's own words. */
-export class CliError extends Error {
-  override readonly name = 'CliError';
-  constructor(
-    message: string,
-    readonly exitCode: number = EXIT_FAILED,
-    readonly code: string | undefined = undefined,
-  ) {
-    super(message);
-  }
-}
-
-/** The user asked for something that the command cannot mean. */
-export class UsageError extends CliError {
-  constructor(message: string) {
-    super(message, EXIT_USAGE);
-  }
-}
+export * from '@barnabas/common/exit';
 
 export interface Explanation {
   readonly text: string;

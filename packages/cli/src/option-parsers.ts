@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { typedValue } from './text/config-values.js';
+import { typedValue } from '@barnabas/common/text';
 
 /** A whole number within limits. */
 export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) {

@@ -8,9 +8,9 @@ import path from 'node:path';
 import { silentLogger } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { PrometheusMetrics } from '@barnabas/common/node';
-import { freePorts } from './node/free-ports.js';
-import { startNode } from './node/start-node.js';
-import type { RunningNode } from './node/start-node.js';
+import { freePorts } from '@barnabas/node/free-ports';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { run } from './test-kit/captured-terminal.js';
 
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-says-'));

@@ -1,8 +1,4 @@
-/**
- * Producer, consumer and admin for TypeScript, and the parts of them that a gateway builds on:
- * ClusterRouter (who leads what, and how to reach it), BatchForwarder (finished batches to leaders,
- * in order, with retries), FetchSession (partitions from their leaders, within a window of bytes).
- */
+/** The public API: producer, consumer, queues, tables, transactions and admin. */
 export * from './records.js';
 export type { ConsumerInterceptor, ProducerInterceptor } from './interceptors.js';
 export { OtlpTracer } from '@barnabas/common/otlp-tracer';
@@ -11,7 +7,6 @@ export type { Span, SpanOptions, Tracer } from '@barnabas/common';
 export { murmur2, partitionForKey, toPositive } from './producer/murmur2.js';
 export { roundRobinPartitioner } from './producer/partitioner.js';
 export type { Partitioner, PartitionerTopic } from './producer/partitioner.js';
-export { StickyPartitions } from './producer/sticky-partitions.js';
 export { answerTo as kafkaOptionElsewhere } from './options/kafka-options.js';
 export { CONSUMER_OPTIONS } from './options/consumer-options.js';
 export type { AllConsumerOptions, ConsumerOptions } from './options/consumer-options.js';
@@ -20,43 +15,7 @@ export type { ConnectionOptions, Route } from './options/connection-options.js';
 export { PRODUCER_OPTIONS } from './options/producer-options.js';
 export type { Acks, AllProducerOptions, ProducerOptions } from './options/producer-options.js';
 
-export { withLeader, withoutLearned } from './cluster/cluster-view.js';
-export type * from './cluster/cluster-view.js';
-export { ClusterRouter } from './cluster/cluster-router.js';
-export type { ClusterRouterParts, LeaderEndpoint } from './cluster/cluster-router.js';
-export type { Endpoint } from './cluster/broker-endpoints.js';
-export { callLeaders } from './cluster/leader-calls.js';
-export { whenPartitionKnown } from './cluster/news.js';
-export type { PartitionWait } from './cluster/news.js';
-export type { LeaderCall } from './cluster/leader-calls.js';
-export { MetadataCache } from './cluster/metadata-cache.js';
-export type { MetadataCacheParts } from './cluster/metadata-cache.js';
-export { NodePool } from './cluster/node-pool.js';
-export type { NodeCallOptions, NodePoolParts } from './cluster/node-pool.js';
-
 export { conflictOf } from '@barnabas/protocol';
-export { ConditionalAppends } from './produce/conditional-appends.js';
-export { BatchForwarder, PartitionForwarder } from './produce/batch-forwarder.js';
-/** @deprecated Use `PartitionForwarder`. */
-export { PartitionForwarder as ForwardLane } from './produce/batch-forwarder.js';
-export type { BatchForwarderOptions } from './produce/batch-forwarder.js';
-export { LeaderProduceStream } from './produce/leader-produce-stream.js';
-export type { LeaderProduceStreamParts, ProduceAnswer } from './produce/leader-produce-stream.js';
-export type { AppendResult, OutboundBatch, WireCondition } from './produce/outbound.js';
-export { isBehindOthers, lastRefusalOf } from './produce/partition-sender.js';
-export type { ProduceDispatcher } from './produce/produce-dispatcher.js';
-export { LingerQueue } from './producer/linger-queue.js';
-export { ProducerIds } from './producer/producer-ids.js';
-export { sequenceAfter } from './producer/partition-sequences.js';
-export { ProducerPartition } from './producer/producer-partition.js';
-export type { BuiltBatch } from './producer/producer-partition.js';
-
-export { FetchSession } from './fetch/fetch-session.js';
-export type { FetchSessionOptions, FetchSubscription } from './fetch/fetch-session.js';
-export { LeaderFetchStream } from './fetch/leader-fetch-stream.js';
-export type { LeaderFetchStreamParts, StreamSubscriber } from './fetch/leader-fetch-stream.js';
-export type { ReplicaBatches, ReplicaPosition, ReplicaReadOptions } from './fetch/replica-batches.js';
-export type { FetchedData, FetchLimits, FetchListener } from './fetch/partition-fetcher.js';
 
 export { BarnabasClient } from './client.js';
 export { consoleLogger, lineLogger } from './line-logger.js';
@@ -133,12 +92,7 @@ export { TRANSACTION_STATES, TransactionAdmin } from './transactions/transaction
 export type { ListTransactionsOptions } from './transactions/transaction-admin.js';
 export type * from './transactions/transaction-admin-types.js';
 export type { OpenTransaction, Transaction } from './transactions/transaction.js';
-export { callCoordinator, callTransactionCoordinator } from './transactions/coordinator-calls.js';
-export { GroupCalls } from './group/group-calls.js';
-export type { GroupCallOptions, GroupClient, WholeGroupClient } from './group/group-calls.js';
-export { Membership } from './group/membership.js';
-export type { ResumedMember } from './group/core/member-rules.js';
-export type { MembershipListener, MembershipOptions } from './group/membership.js';
-export { MemberOffsets, NOBODYS_MEMBER } from './group/member-offsets.js';
-export type { CommitOptions, MemberPorts, PartitionToFetch } from './group/member-offsets.js';
 export type * from './group/group-types.js';
+
+// Server code imports these from @barnabas/client/internals. They stay here for existing programs.
+export * from './internals.js';

@@ -7,7 +7,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Environment, FaultListener, ResponseStream, ServiceRegistration } from '@barnabas/rpc';

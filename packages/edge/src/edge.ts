@@ -7,11 +7,11 @@
  *   start    once the cluster is known
  *   stop     before the log stops; close: after it has answered all that it took in
  */
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Address, NamedAddress } from '@barnabas/common/config';
 import type { HttpSite } from '@barnabas/common/node';
 import type { MetadataPublisher } from '@barnabas/metadata';
-import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/metadata/service';
+import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/handlers';
 import type { Environment, FaultListener, ServiceRegistration } from '@barnabas/rpc';
 
 /** What a node gives to each. */

@@ -1,5 +1,5 @@
 /** What a client may do with a resource, as consoles and tools ask for it (KIP-430): a bit for each of Kafka's operations. */
-import type { Access } from '@barnabas/metadata/access';
+import type { Access } from '@barnabas/metadata/acls';
 import { CLUSTER_NAME } from '@barnabas/protocol';
 import type { AdministrationPorts } from './apis.js';
 

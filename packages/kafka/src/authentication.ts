@@ -11,7 +11,7 @@ import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { Channel, Identity, PeerFacts, SaslExchange } from '@barnabas/rpc';
-import type { Admitted, LocalServer, PortAccess } from '@barnabas/metadata/service';
+import type { Admitted, LocalServer, PortAccess } from '@barnabas/handlers';
 import { DONE, told } from './answering.js';
 import { API, numbered } from './apis.js';
 import type { Header } from './apis.js';

@@ -7,9 +7,9 @@ import type { Logger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import { plainLogin } from '@barnabas/rpc';
-import { LocalServer } from '@barnabas/metadata/service';
+import { LocalServer } from '@barnabas/handlers';
+import type { PortAccess } from '@barnabas/handlers';
 import { API } from './apis.js';
-import type { PortAccess } from '@barnabas/metadata/service';
 import { KafkaListener } from './kafka-listener.js';
 
 /** In the oldest forms, which requests without tagged fields have. */

@@ -11,7 +11,7 @@ import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
 import { ConnectionServer } from '@barnabas/rpc';
 import type { Environment, PeerFacts } from '@barnabas/rpc';
-import type { LocalServer, PortAccess } from '@barnabas/metadata/service';
+import type { LocalServer, PortAccess } from '@barnabas/handlers';
 import { Frames, writeFrame } from './frames.js';
 import { GroupMembers } from './group-members.js';
 import { KafkaConnection } from './kafka-connection.js';

@@ -1,10 +1,10 @@
 /** Quotas, passwords, metrics and features: what Kafka's tools send, as the services that keep it are asked. */
+import { KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
+import type { Access } from '@barnabas/metadata/acls';
+import type { Channel } from '@barnabas/rpc';
 import { SeenCluster } from './seen-cluster.js';
 import type { KafkaMetadata } from './seen-cluster.js';
 import { pbkdf2Sync } from 'node:crypto';
-import { KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
-import type { Access } from '@barnabas/metadata/access';
-import type { Channel } from '@barnabas/rpc';
 import { ADMINISTRATION } from './administration.js';
 import type { RequestKey } from './answering.js';
 import { API, writeApiVersions } from './apis.js';

@@ -2,7 +2,7 @@
  * Delegation tokens (KIP-48) as Kafka's administration clients make, renew, end and list them. What such a client calls the
  * HMAC is the password in bytes. The cluster does not keep it: a list has none.
  */
-import { delegationTokenId } from '@barnabas/metadata/service';
+import { delegationTokenId } from '@barnabas/handlers';
 import { v1 } from '@barnabas/protocol';
 import type { Answer } from './answering.js';
 import { numbered } from './apis.js';

@@ -2,13 +2,13 @@
 import { ConfigError, unknownKey } from '@barnabas/common/config';
 import type { ConfigDefinition, ConfigKeys, KeyDescription } from '@barnabas/common/config';
 import { BarnabasError } from '@barnabas/protocol';
-import { parseRule } from './access/authorizer.js';
+import { parseRule } from './acls/authorizer.js';
 import type { ConfigResource } from './image.js';
 import { mirrorConfig } from './mirror-config.js';
 import { brokerSynonyms, dynamicBrokerConfig, topicConfig } from './topic-config.js';
-import { quotaConfig } from './quota/entity.js';
+import { quotaConfig } from './quota-config.js';
 import { groupConfig } from './group-config.js';
-import { clientMetricsConfig } from './telemetry/subscriptions.js';
+import { clientMetricsConfig } from './client-metrics-config.js';
 import { tenantConfig } from './tenants.js';
 import { userConfig } from './user-config.js';
 

@@ -11,7 +11,7 @@ import type { ConfigEntry } from '@barnabas/common/config';
 import { v1 } from '@barnabas/protocol';
 import { groupConfig } from './group-config.js';
 import type { ConfigResource, MetadataImage } from './image.js';
-import { clientMetricsConfig } from './telemetry/subscriptions.js';
+import { clientMetricsConfig } from './client-metrics-config.js';
 import { brokerSynonyms, dynamicBrokerConfig, topicConfig } from './topic-config.js';
 import type { LogLevelSetting, TopicConfig, TopicConfigKey, replicationThrottleKeys } from './topic-config.js';
 

@@ -1,6 +1,6 @@
 import { internal } from '@barnabas/protocol';
 import { checkGroupLimits, groupPace, NO_GROUP_LIMITS } from './group-config.js';
-import { smallCluster } from './test-kit/scripted-source.js';
+import { smallCluster } from './testing/scripted-source.js';
 
 const usual = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 };
 

@@ -1,5 +1,5 @@
-import { AccessRules, ruleKey } from './access/index.js';
-import type { Access } from './access/index.js';
+import { AccessRules, ruleKey } from './acls/authorizer.js';
+import type { Access } from './acls/authorizer.js';
 import { ConfigsImage } from './image.js';
 import { Tenants } from './tenants.js';
 

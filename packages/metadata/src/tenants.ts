@@ -11,9 +11,9 @@
  */
 import { custom, defineConfig, integer, key, long, string } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
-import type { AccessRule } from './access/authorizer.js';
+import type { AccessRule } from './acls/authorizer.js';
 import type { ConfigsImage } from './image.js';
-import { callerQuotas } from './quota/entity.js';
+import { callerQuotas } from './quota-config.js';
 import { tenantPrincipal } from './tenant-principal.js';
 
 /** Between names in a text: names from certificates have commas. */

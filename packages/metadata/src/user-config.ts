@@ -1,6 +1,6 @@
 /** What the metadata log keeps of a user: SCRAM credentials, as Kafka writes them. They hold no password. */
 import { defineConfig, key, string } from '@barnabas/common/config';
-import { DELEGATION_TOKEN, delegationTokenType } from './access/delegation-token.js';
+import { DELEGATION_TOKEN, delegationTokenType } from './acls/delegation-token.js';
 
 const BASE64 = '[A-Za-z0-9+/]+={0,2}';
 /** From 4,096 to 16,384 iterations: fewer are no protection, more hold a node up. */

@@ -6,8 +6,8 @@
  * certificate stays good.
  */
 import { X509Certificate } from 'node:crypto';
-import { makeAuthority } from '@barnabas/rpc';
-import type { CertifiedKey } from '@barnabas/rpc';
+import { makeAuthority } from '@barnabas/auth';
+import type { CertifiedKey } from '@barnabas/auth';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { findSecret, MANAGED } from './user-secret.js';

@@ -1,7 +1,7 @@
 /** Certificates of users over the years, with an API that keeps Secrets and a clock that the test moves. */
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { makeAuthority } from '@barnabas/rpc';
+import { makeAuthority } from '@barnabas/auth';
 import { ClientsAuthority } from './clients-authority.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';

@@ -3,8 +3,8 @@
  * `user.password` in the user's Secret. It is renewed once a third of its time is left.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { makeCertificate, makeKeystore } from '@barnabas/rpc';
-import type { CertifiedKey } from '@barnabas/rpc';
+import { makeCertificate, makeKeystore } from '@barnabas/auth';
+import type { CertifiedKey } from '@barnabas/auth';
 import { certifiedName, commonNameOf } from '@barnabas/state/core';
 import type { Resource } from './core/index.js';
 import type { ClientsAuthority } from './clients-authority.js';

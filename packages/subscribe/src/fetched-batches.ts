@@ -6,7 +6,7 @@
  * when the records are encoded stand behind them.
  */
 import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
-import type { FetchedData } from '@barnabas/client';
+import type { FetchedData } from '@barnabas/client/internals';
 import type { FetchedRecords, IdentifiedPartition, Parcel, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
 

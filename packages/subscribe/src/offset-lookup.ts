@@ -3,8 +3,8 @@
  * leaders at once, and again for as long as the caller waits for the answer. Each leader's answer is passed on as it
  * comes: a leader that is down holds up its own partitions and no others.
  */
-import { callLeaders } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import { callLeaders } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { IdentifiedPartition, Located } from './core/index.js';
 

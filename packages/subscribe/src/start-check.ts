@@ -7,7 +7,7 @@
  */
 import { topicNameProblem } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { MembershipOptions, ResumedMember } from '@barnabas/client';
+import type { MembershipOptions, ResumedMember } from '@barnabas/client/internals';
 import type { SubscriptionSettings } from './core/index.js';
 
 const MAX_ID_LENGTH = 255;

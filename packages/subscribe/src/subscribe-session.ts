@@ -17,8 +17,9 @@
  *         heard of. A client behind a network that swallows everything has its session from then, and not from when
  *         the connection is given up, which may be half a minute later
  */
-import { FetchSession, Membership } from '@barnabas/client';
-import type { ClusterRouter, FetchedData, FetchedOffset, FetchSubscription } from '@barnabas/client';
+import { FetchSession, Membership } from '@barnabas/client/internals';
+import type { FetchedOffset } from '@barnabas/client';
+import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
 import { InvariantError } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';

@@ -15,14 +15,8 @@ import { LogReaders } from '@barnabas/log-service';
 import { configuredBroker } from '@barnabas/metadata';
 import type { MetadataSource } from '@barnabas/metadata';
 import { ControllerClient, ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
-import {
-  adminForwarder,
-  createMetadataService,
-  delegationTokens,
-  historyService,
-  telemetry,
-} from '@barnabas/metadata/service';
-import type { LocalLinks, MetadataService } from '@barnabas/metadata/service';
+import { adminForwarder, createMetadataService, delegationTokens, historyService, telemetry } from '@barnabas/handlers';
+import type { LocalLinks, MetadataService } from '@barnabas/handlers';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';

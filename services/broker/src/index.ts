@@ -5,6 +5,7 @@ export type { BrokerConfig } from './config.js';
 export type { OpenLogs } from './replica-node.js';
 export { stateRecordDecoder } from './state-records.js';
 /** For composition roots and tools, which know metadata through the roles alone. */
-export * from '@barnabas/metadata/access';
-export * from '@barnabas/metadata/quota';
+export * from '@barnabas/metadata/acls';
+export * from '@barnabas/access';
+export * from '@barnabas/quotas';
 export { dynamicLogLevel } from '@barnabas/metadata';

@@ -2,7 +2,7 @@
  * Everything that a broker has once its log directory is open: logs, replicas, retention, both ends of
  * replication, and what its calls need. Opened and closed as a whole.
  */
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import { ProduceHandler, WriteBudget } from '@barnabas/log-service';

@@ -7,7 +7,7 @@
  *         is answered -> break off the rest.
  * A broken invariant, or controllers of another cluster, ends the role (`failed`).
  */
-import { BatchForwarder } from '@barnabas/client';
+import { BatchForwarder } from '@barnabas/client/internals';
 import { deferred, InvariantError } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { NamedAddress } from '@barnabas/common/config';
@@ -24,8 +24,8 @@ import {
   historyService,
   makeSharedTopic,
   telemetry,
-} from '@barnabas/metadata/service';
-import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/metadata/service';
+} from '@barnabas/handlers';
+import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/handlers';
 import { ProduceHandler, WriteBudget } from '@barnabas/log-service';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';

@@ -6,8 +6,9 @@ import { once } from 'node:events';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { connect } from 'node:tls';
-import { CertificateStore, createConnector, HealthDefinition, makeAuthority, makeCertificate } from '@barnabas/rpc';
-import type { CertifiedKey } from '@barnabas/rpc';
+import { CertificateStore, createConnector, HealthDefinition } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
+import type { CertifiedKey } from '@barnabas/auth';
 import { addressOf, BROKERS, CONTROLLERS, GATEWAYS, NODE_ADDRESSES, until } from './cluster.js';
 
 const DAYS = 30;

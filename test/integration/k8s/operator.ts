@@ -8,7 +8,7 @@ import path from 'node:path';
 import { startNode } from '@barnabas/cli/node';
 import type { RunningNode } from '@barnabas/cli/node';
 import { silentLogger } from '@barnabas/common';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { command } from '../../support/command.js';
 import { NodeProcess } from '../../support/node-process.js';
 import { freePorts } from '../../support/ports.js';

@@ -10,7 +10,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { Kafka, logLevel } from 'kafkajs';
 import { parseAllDocuments } from 'yaml';
 import { repository } from '../../support/node-process.js';

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { silentLogger } from '@barnabas/common';
-import { startNode } from '../node/start-node.js';
-import type { RunningNode } from '../node/start-node.js';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';
 

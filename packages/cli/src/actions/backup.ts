@@ -8,6 +8,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import type { Admin, BarnabasClient, TopicDescription } from '@barnabas/client';
+import type { KeysFlag } from '@barnabas/node/encryption';
 import { BackupNode, linkSettings } from '../backup/backup-node.js';
 import {
   changesOf,
@@ -25,7 +26,6 @@ import type { ClusterState } from '../backup/cluster-state.js';
 import { followedUsers } from '../backup/followed-users.js';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import type { KeysFlag } from '../node/encryption.js';
 import { count } from '../text/quantities.js';
 import { waitUntilDone } from './wait.js';
 

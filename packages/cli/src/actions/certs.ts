@@ -5,8 +5,8 @@
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { readTextFile } from '@barnabas/common/text';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
-import type { CertifiedKey } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
+import type { CertifiedKey } from '@barnabas/auth';
 import type { Action } from '../command-context.js';
 import { UsageError } from '../errors.js';
 

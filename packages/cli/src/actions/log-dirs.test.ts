@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { silentLogger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
-import { startNode } from '../node/start-node.js';
-import type { RunningNode } from '../node/start-node.js';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { run } from '../test-kit/captured-terminal.js';
 
 /** Their keys are in both partitions. */

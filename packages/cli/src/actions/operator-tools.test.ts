@@ -5,8 +5,8 @@ import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
-import { startNode } from '../node/start-node.js';
-import type { RunningNode } from '../node/start-node.js';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { run } from '../test-kit/captured-terminal.js';
 
 let root: string;

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { lockDirectory } from '../node/process-lock.js';
+import { lockDirectory } from '@barnabas/node/process-lock';
 import { run } from '../test-kit/captured-terminal.js';
 
 let root: string;

@@ -8,12 +8,12 @@ import { createInterface } from 'node:readline/promises';
 import { metadataTree, readStoredMetadata } from '@barnabas/controller';
 import type { StoredMetadata } from '@barnabas/controller';
 import { StoreError } from '@barnabas/store';
+import { storesWith } from '@barnabas/node/encryption';
+import type { KeysFlag } from '@barnabas/node/encryption';
+import { ownerOf } from '@barnabas/node/process-lock';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { MetadataShell } from '../metadata-shell/shell.js';
-import { storesWith } from '../node/encryption.js';
-import type { KeysFlag } from '../node/encryption.js';
-import { ownerOf } from '../node/process-lock.js';
 
 interface ShellFlags extends KeysFlag {
   readonly directory: string;

@@ -7,8 +7,8 @@ import { silentLogger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
-import { startNode } from '../node/start-node.js';
-import type { RunningNode } from '../node/start-node.js';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';
 

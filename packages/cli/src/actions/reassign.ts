@@ -3,16 +3,16 @@
  */
 import { writeFile } from 'node:fs/promises';
 import type { Admin } from '@barnabas/client';
+import { movedReplicas, planReassignment } from '@barnabas/state/replicas';
+import type { PartitionReplicas } from '@barnabas/state/replicas';
+import { writeFailure } from '@barnabas/common/text';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { formatPlan, parsePlan } from '../reassign/plan-file.js';
-import { movedReplicas, planReassignment } from '@barnabas/state/replicas';
-import type { PartitionReplicas } from '@barnabas/state/replicas';
 import { begin, isEqual, nameOf, placesOf, standings, unthrottle } from '../reassign/moves.js';
 import type { BeginOptions, PlanState, Standing } from '../reassign/moves.js';
 import { count } from '../text/quantities.js';
 import { readText } from '../text/read-file.js';
-import { writeFailure } from '../text/write-failure.js';
 import { waitUntilDone } from './wait.js';
 import type { Looked } from './wait.js';
 

@@ -7,15 +7,10 @@
 import path from 'node:path';
 import { formatAddress } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
+import { chooseRoles, endOnUnhandledErrors, layersOf, NodeLogLevel, serveUntil, startNode } from '@barnabas/node';
+import type { NodeFlags, NodeOptions, RunningNode } from '@barnabas/node';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_OK } from '../errors.js';
-import { NodeLogLevel } from '../node/log-level.js';
-import { layersOf } from '../node/node-flags.js';
-import type { NodeFlags } from '../node/node-flags.js';
-import { chooseRoles } from '../node/role-set.js';
-import { endOnUnhandledErrors, serveUntil } from '../node/serve-until.js';
-import { startNode } from '../node/start-node.js';
-import type { NodeOptions, RunningNode } from '../node/start-node.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { stopRequest } from '../terminal/stop-request.js';
 import type { StopReason } from '../terminal/stop-request.js';

@@ -9,19 +9,14 @@ import { formatAddress } from '@barnabas/common/config';
 import { systemRandom } from '@barnabas/common/node';
 import { acceptControllerLoss, controllerIdentity, formatController } from '@barnabas/controller';
 import type { ControllerConfig, FirstUser } from '@barnabas/controller';
+import { generateClusterId } from '@barnabas/node/cluster-id';
+import { openDataDirectory, readIdentity } from '@barnabas/node/data-directory';
+import { storesWith } from '@barnabas/node/encryption';
+import type { KeysFlag } from '@barnabas/node/encryption';
+import { chooseRoles, layersOf, parseFirstUser, readNodeConfig, toFirstUser, writeFirstUsers } from '@barnabas/node';
+import type { NamedUser, NodeFlags, RoleName } from '@barnabas/node';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import { generateClusterId } from '../node/cluster-id.js';
-import { openDataDirectory, readIdentity } from '../node/data-directory.js';
-import { storesWith } from '../node/encryption.js';
-import type { KeysFlag } from '../node/encryption.js';
-import { parseFirstUser, toFirstUser, writeFirstUsers } from '../node/first-users.js';
-import type { NamedUser } from '../node/first-users.js';
-import { readNodeConfig } from '../node/node-config.js';
-import { layersOf } from '../node/node-flags.js';
-import type { NodeFlags } from '../node/node-flags.js';
-import { chooseRoles } from '../node/role-set.js';
-import type { RoleName } from '../node/role-set.js';
 import { passwordsFrom } from './users.js';
 
 interface FormatFlags extends NodeFlags {

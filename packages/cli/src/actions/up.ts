@@ -8,16 +8,14 @@
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { generateClusterId } from '@barnabas/node/cluster-id';
+import { openDataDirectory } from '@barnabas/node/data-directory';
+import type { DataDirectory } from '@barnabas/node/data-directory';
+import { freePorts } from '@barnabas/node/free-ports';
+import { HOST, NodeProcess, planCluster, portsNeeded, Supervisor } from '@barnabas/node/up';
+import type { ClusterPlan, ClusterShape, PlannedNode } from '@barnabas/node/up';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
-import { generateClusterId } from '../node/cluster-id.js';
-import { openDataDirectory } from '../node/data-directory.js';
-import type { DataDirectory } from '../node/data-directory.js';
-import { freePorts } from '../node/free-ports.js';
-import { NodeProcess } from '../up/node-process.js';
-import { HOST, planCluster, portsNeeded } from '../up/plan.js';
-import type { ClusterPlan, ClusterShape, PlannedNode } from '../up/plan.js';
-import { Supervisor } from '../up/supervisor.js';
 
 interface UpFlags extends ClusterShape {
   readonly dataDir: string;
@@ -42,7 +40,8 @@ export const up: Action<UpFlags> = async (context, _args, flags) => {
     const plan = await makePlan(flags, directory.path);
     const supervisor = new Supervisor({
       plan,
-      startNode: (node) => NodeProcess.start(node, argsOf(node, plan, clusterId, flags)),
+      startNode: (node) =>
+        NodeProcess.start(node, path.join(__dirname, '..', 'bin.js'), argsOf(node, plan, clusterId, flags)),
       clusterReady: (signal) => waitUntilReady(context, plan, flags.brokers, signal),
       report: (line) => void context.terminal.stdout.write(`${JSON.stringify(line)}\n`),
       restart: flags.restart === true,

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
-import { freePorts } from '../node/free-ports.js';
-import { startNode } from '../node/start-node.js';
-import type { RunningNode } from '../node/start-node.js';
+import { freePorts } from '@barnabas/node/free-ports';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { run } from '../test-kit/captured-terminal.js';
 
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-users-'));

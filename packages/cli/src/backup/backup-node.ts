@@ -11,8 +11,8 @@ import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
-import { startNode } from '../node/start-node.js';
-import type { RunningNode } from '../node/start-node.js';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 
 const CONFIG = {
   'controller.listeners': 'CONTROLLER://127.0.0.1:0',

@@ -18,8 +18,8 @@ import type {
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { EncryptedObjects, FolderObjects } from '@barnabas/store';
 import { z } from 'zod';
+import { readMasterKeys } from '@barnabas/node/encryption';
 import { CliError } from '../errors.js';
-import { readMasterKeys } from '../node/encryption.js';
 import { parseJson } from '../text/json-file.js';
 
 const FILE = 'backup.json';

@@ -5,9 +5,9 @@
 import { silentLogger } from '@barnabas/common';
 import { loadYaml } from '@barnabas/common/node';
 import type { Admin } from '@barnabas/client';
+import { startNode } from '@barnabas/node';
+import type { NodeOptions } from '@barnabas/node';
 import { CliError } from '../errors.js';
-import { startNode } from '../node/start-node.js';
-import type { NodeOptions } from '../node/start-node.js';
 
 const TIMEOUT_MS = 20_000;
 

@@ -11,8 +11,7 @@ import {
   tenantConfig,
   topicConfig,
 } from '@barnabas/state/keys';
-import { gatewayKeys } from '../node/edges.js';
-import { listenerConfig, nodeConfig } from '../node/listener-config.js';
+import { gatewayKeys, listenerConfig, nodeConfig } from '@barnabas/node/config';
 import type { KeyEntry, Section } from './entries.js';
 
 interface Definition {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { judgeReach, reach } from './machine.js';
 
 const DAY_MS = 86_400_000;

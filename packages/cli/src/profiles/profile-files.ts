@@ -6,9 +6,9 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { ConfigLayer } from '@barnabas/common/config';
 import type * as CommonNode from '@barnabas/common/node';
+import { writeFailure } from '@barnabas/common/text';
 import { CliError, UsageError } from '../errors.js';
 import { bootstrap } from '../option-parsers.js';
-import { writeFailure } from '../text/write-failure.js';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

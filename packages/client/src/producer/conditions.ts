@@ -1,7 +1,7 @@
 /** Conditions of appends as an application gives them, on their way to the wire. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Record as BatchRecord } from '@barnabas/protocol';
-import type { WireCondition } from '../produce/outbound.js';
+import type { WireCondition } from './dispatch/outbound.js';
 import type { AppendCondition } from '../records.js';
 
 /** Throws INVALID_REQUEST for a condition that says nothing, or speaks of a key that the record does not have. */

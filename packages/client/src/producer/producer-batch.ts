@@ -15,8 +15,8 @@ import {
 } from '@barnabas/protocol';
 import type { BarnabasError, BatchBuilderOptions, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
 import type { BufferMemory } from './buffer-memory.js';
-import { isFailure } from '../produce/outbound.js';
-import type { AppendResult, OutboundBatch, WireCondition } from '../produce/outbound.js';
+import { isFailure } from './dispatch/outbound.js';
+import type { AppendResult, OutboundBatch, WireCondition } from './dispatch/outbound.js';
 import type { ProducerRecord, RecordMetadata } from '../records.js';
 import { traceparentIn } from '../tracing.js';
 import { sequenceAfter } from './partition-sequences.js';

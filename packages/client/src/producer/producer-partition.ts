@@ -4,10 +4,10 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, ProducerState } from '@barnabas/protocol';
-import { LastingRefusals, perhapsAppended } from '../produce/outbound.js';
-import type { AppendResult, BatchSize, OutboundBatch } from '../produce/outbound.js';
-import { PartitionSender } from '../produce/partition-sender.js';
-import type { BatchFeed, Verdict } from '../produce/partition-sender.js';
+import { LastingRefusals, perhapsAppended } from './dispatch/outbound.js';
+import type { AppendResult, BatchSize, OutboundBatch } from './dispatch/outbound.js';
+import { PartitionSender } from './dispatch/partition-sender.js';
+import type { BatchFeed, Verdict } from './dispatch/partition-sender.js';
 import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../options/producer-options.js';
 import { partitionName } from '../records.js';
 import { PartitionSequences } from './partition-sequences.js';

@@ -8,7 +8,7 @@ import type { Record as BatchRecord } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicMetadata } from '../cluster/cluster-view.js';
 import type { ProducerRecord } from '../records.js';
-import type { WireCondition } from '../produce/outbound.js';
+import type { WireCondition } from './dispatch/outbound.js';
 import type { FlushToken, Resolve } from './producer-batch.js';
 
 /** A record on its way into a batch. */

@@ -4,7 +4,7 @@
  */
 import { BarnabasError, decodeRecords, patchBatch, splitBatches, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
-import type { AppendResult, WireCondition } from '../produce/outbound.js';
+import type { AppendResult, WireCondition } from '../producer/dispatch/outbound.js';
 
 interface StoredBatch {
   readonly header: BatchHeader;

@@ -28,7 +28,7 @@ import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { ProducerId } from '../producer/producer-ids.js';
-import { mayHaveBeenAppended } from '../produce/outbound.js';
+import { mayHaveBeenAppended } from '../producer/dispatch/outbound.js';
 import { callTransactionCoordinator } from './coordinator-calls.js';
 
 export interface TransactionsParts {

@@ -4,7 +4,7 @@ import { get } from 'node:https';
 import os from 'node:os';
 import path from 'node:path';
 import { silentLogger } from '@barnabas/common';
-import { makeAuthority, makeCertificate } from '@barnabas/rpc';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { accessOf } from './access.js';
 import { certificatesOf, listenerOf, warnOfOthers } from './listener.js';
 import { startRestServer } from './server.js';

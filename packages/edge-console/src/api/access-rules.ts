@@ -1,5 +1,5 @@
 /** Users with their passwords, access rules, and quotas. */
-import { ruleKey } from '@barnabas/metadata/access';
+import { ruleKey } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential, SCRAM_MECHANISMS } from '@barnabas/rpc';
 import { z } from 'zod';

@@ -1,7 +1,7 @@
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';
-import { TestNetwork } from '../test-kit/node.js';
+import { TestNetwork } from '../testing/node.js';
 import { ControllerClient } from './controller-client.js';
 import { ControllerDirectory } from './controller-directory.js';
 

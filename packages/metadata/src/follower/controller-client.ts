@@ -13,8 +13,8 @@ import { formatAddress } from '@barnabas/common/config';
 import { internal, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { CallOptions, Caller, Channel, Connector, ServiceClient } from '@barnabas/rpc';
-import { ADMIN_CALLS, forControllerCalls } from '../admin-calls.js';
-import type { ControllerMethod } from '../admin-calls.js';
+import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
+import type { ControllerMethod } from '../admin/admin-calls.js';
 import type { ControllerDirectory, ControllerPlace } from './controller-directory.js';
 import { delay } from './delay.js';
 

@@ -1,5 +1,5 @@
-export { ADMIN_METHODS } from '../admin-calls.js';
-export type { ControllerMethod } from '../admin-calls.js';
+export { ADMIN_METHODS } from '../admin/admin-calls.js';
+export type { ControllerMethod } from '../admin/admin-calls.js';
 export * from './controller-client.js';
 export * from './controller-directory.js';
 export * from './metadata-follower.js';

@@ -15,7 +15,6 @@ import type { ServiceRegistration } from '../role.js';
 import type { SaslAnswer, SaslExchange, SaslMechanism } from './connection-login.js';
 import type { Mechanism } from './credentials-authenticator.js';
 import { notAuthenticated } from './errors.js';
-import type { KerberosService } from './kerberos.js';
 import { provedBy } from './plain.js';
 import type { ScramUsers } from './plain.js';
 import { MIN_ITERATIONS, SCRAM_MECHANISMS } from './scram-credential.js';
@@ -31,7 +30,9 @@ export interface ScramServiceOptions {
   readonly users: ScramDirectory;
   readonly mechanisms: readonly ScramMechanism[];
   /** Takes tickets, where GSSAPI is enabled. */
-  readonly kerberos?: Pick<KerberosService, 'accept'> | undefined;
+  readonly kerberos?:
+    | { accept(ticket: string): Promise<{ message: string; token: string; lifetimeMs: number }> }
+    | undefined;
   /** Epoch milliseconds. */
   readonly now?: () => number;
   /** A call that wanted to log in has failed; `user`: who it said to be, if it got as far. */

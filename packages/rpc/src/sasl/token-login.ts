@@ -4,8 +4,8 @@
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, ClientInterceptor, ServiceClient } from '../types.js';
-import { hostBased, loadKerberos } from './kerberos.js';
-import type { KerberosLibrary } from './kerberos.js';
+import { hostBased, loadKerberos } from './kerberos-library.js';
+import type { KerberosLibrary } from './kerberos-library.js';
 import { ScramClient } from './scram-exchange.js';
 import { normalized } from './scram-credential.js';
 import type { ScramMechanism } from './scram-credential.js';

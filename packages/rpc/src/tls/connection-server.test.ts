@@ -5,13 +5,13 @@ import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
 import { silentLogger, VirtualTime } from '@barnabas/common';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
+import type { CertifiedKey } from '@barnabas/auth';
 import { CertificateStore } from './certificate-store.js';
 import { ConnectionServer } from './connection-server.js';
 import type { ConnectionServerOptions } from './connection-server.js';
 import type { TlsVersion } from './cipher-suites.js';
 import type { ListenerTls } from './credentials.js';
-import { makeAuthority, makeCertificate } from './make-certificates.js';
-import type { CertifiedKey } from './make-certificates.js';
 
 const authority = makeAuthority({ commonName: 'The castle', days: 30 });
 const serverKey = makeCertificate({ commonName: 'gateway', hosts: ['localhost'], days: 30 }, authority);

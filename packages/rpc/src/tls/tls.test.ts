@@ -6,6 +6,7 @@ import path from 'node:path';
 import { once } from 'node:events';
 import { silentLogger, VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import type { ListenerIdentity } from '../admission.js';
 import type { Caller } from '../caller.js';
 import { createConnector } from '../connector.js';
@@ -18,7 +19,6 @@ import { CertificateStore } from './certificate-store.js';
 import type { CertificateSources } from './certificate-store.js';
 import type { CipherSuite } from './cipher-suites.js';
 import type { ChannelTls, ListenerTls } from './credentials.js';
-import { makeAuthority, makeCertificate } from './make-certificates.js';
 import { PrincipalMapper } from './principal-mapper.js';
 
 const authority = makeAuthority({ commonName: 'The castle', days: 30 });

@@ -2,6 +2,6 @@
 export { headerOf } from '../codec/framing.js';
 export { SchemaRegistry } from './schema-registry.js';
 export type { SchemaRegistryParts } from './schema-registry.js';
-export { makeSchemasTopic, makeSharedTopic } from '@barnabas/metadata/service';
-export type { SharedTopicParts, SharedTopicParts as SchemasTopicParts } from '@barnabas/metadata/service';
+export { makeSchemasTopic, makeSharedTopic } from '@barnabas/handlers';
+export type { SharedTopicParts, SharedTopicParts as SchemasTopicParts } from '@barnabas/handlers';
 export { schemaService } from './service.js';

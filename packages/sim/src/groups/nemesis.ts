@@ -1,5 +1,5 @@
 /** What befalls groups as a whole: coordinators that go, groups that sleep and are reset meanwhile. */
-import { GroupCalls, MemberOffsets, NOBODYS_MEMBER } from '@barnabas/client';
+import { GroupCalls, MemberOffsets, NOBODYS_MEMBER } from '@barnabas/client/internals';
 import { partitionKey } from '@barnabas/broker/parts';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';

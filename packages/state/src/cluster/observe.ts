@@ -1,6 +1,6 @@
 /** What a cluster has of the things that are declared, asked one by one. */
 import type { BarnabasClient } from '@barnabas/client';
-import { parseRule, ruleKey } from '@barnabas/metadata/access';
+import { parseRule, ruleKey } from '@barnabas/metadata/acls';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { ScramClient, isScramMechanism } from '@barnabas/rpc';
 import type {

@@ -1,7 +1,7 @@
 /** Access rules in the words of `barnabas acls add`, and as the cluster keeps them. */
+import { CLUSTER_NAME, OPERATIONS, ruleKey } from '@barnabas/metadata/acls';
+import type { AccessRule, Operation, ResourceType } from '@barnabas/metadata/acls';
 import { wordOf } from './check-fields.js';
-import { CLUSTER_NAME, OPERATIONS, ruleKey } from '@barnabas/metadata/access';
-import type { AccessRule, Operation, ResourceType } from '@barnabas/metadata/access';
 
 export interface RuleWords {
   readonly topic?: string;

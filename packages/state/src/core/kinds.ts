@@ -1,6 +1,6 @@
 /** The kinds of objects that can be declared, in the order in which they are made. Deletion goes the other way. */
 import { groupConfig, mirrorConfig, quotaConfig, topicConfig } from '@barnabas/metadata';
-import { OPERATIONS } from '@barnabas/metadata/access';
+import { OPERATIONS } from '@barnabas/metadata/acls';
 import { certifiedName, checkCertified, isCertified } from './certified-user.js';
 import { checkField, isValues } from './check-fields.js';
 import type { FieldProblem } from './check-fields.js';

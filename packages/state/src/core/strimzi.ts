@@ -2,7 +2,7 @@
  * Topics, users and connectors in the fields of Strimzi's resources, which move here with another apiVersion and kind alone.
  * A declaration may have either; from here on it has this project's own.
  */
-import { OPERATIONS } from '@barnabas/metadata/access';
+import { OPERATIONS } from '@barnabas/metadata/acls';
 import { checkField, isValues } from './check-fields.js';
 import type { FieldProblem, Values } from './check-fields.js';
 import type { Field, ObjectField } from './fields.js';

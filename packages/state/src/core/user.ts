@@ -1,5 +1,5 @@
 /** Users: a password, quotas and access rules. Each is left alone unless it is declared, and then it is whole. */
-import type { AccessRule } from '@barnabas/metadata/access';
+import type { AccessRule } from '@barnabas/metadata/acls';
 import { quotaConfig } from '@barnabas/metadata';
 import { quotaPath } from '@barnabas/protocol';
 import { byKey, ruleText, rulesOf } from './access-rules.js';

@@ -7,8 +7,8 @@
  *   FV1  a listener of onChange sees a view that is at least as new as the change
  *   FV2  a topic's metadata is the same object until the topic changes, or a node names a later leader
  */
-import { withLeader, withoutLearned } from '@barnabas/client';
-import type { BrokerNode, ClusterView, EnsureTopicOptions, NodePool, TopicMetadata } from '@barnabas/client';
+import { withLeader, withoutLearned } from '@barnabas/client/internals';
+import type { BrokerNode, ClusterView, EnsureTopicOptions, NodePool, TopicMetadata } from '@barnabas/client/internals';
 import { formatAddress } from '@barnabas/common/config';
 import { isInternalTopic, nodeEndpointOf, topicNameProblem } from '@barnabas/metadata';
 import type { BrokerImage, ImageChanges, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';

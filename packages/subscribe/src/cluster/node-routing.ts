@@ -2,7 +2,8 @@
  * How a node that follows the metadata log reaches leaders and coordinators: the view that it follows, and
  * a router on top of it. Makes no connection before the first call.
  */
-import { ClusterRouter, CONNECTION_OPTIONS, NodePool } from '@barnabas/client';
+import { CONNECTION_OPTIONS } from '@barnabas/client';
+import { ClusterRouter, NodePool } from '@barnabas/client/internals';
 import type { ConnectionOptions } from '@barnabas/client';
 import type { Connector, Environment } from '@barnabas/rpc';
 import { FollowedView } from './followed-view.js';

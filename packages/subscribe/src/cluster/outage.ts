@@ -1,5 +1,5 @@
 /** Partitions that no node can read now. */
-import type { ClusterView } from '@barnabas/client';
+import type { ClusterView } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 
 const NO_LEADER = -1;

@@ -5,9 +5,9 @@
  * A stream that has started ends as the coordinator's does; its client opens another. What is refused in unary calls
  * travels in the answers.
  */
-import { callCoordinator } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
-import { FORWARDED_HEADERS, isForwarded } from '@barnabas/metadata/service';
+import { callCoordinator } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
+import { FORWARDED_HEADERS, isForwarded } from '@barnabas/handlers';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, CallOptions, Handlers, ServiceClient } from '@barnabas/rpc';
 import { ShareRelay } from './share-relay.js';

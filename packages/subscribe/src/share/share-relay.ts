@@ -2,9 +2,9 @@
  * One Consume stream of ShareService on its way through a node: finds the coordinator of its group, and passes messages
  * on in both directions. Until the coordinator has taken the consumer in, failures that pass are tried again here.
  */
-import { callCoordinator } from '@barnabas/client';
-import type { ClusterRouter, LeaderEndpoint } from '@barnabas/client';
-import { FORWARDED_HEADERS } from '@barnabas/metadata/service';
+import { callCoordinator } from '@barnabas/client/internals';
+import type { ClusterRouter, LeaderEndpoint } from '@barnabas/client/internals';
+import { FORWARDED_HEADERS } from '@barnabas/handlers';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
 

@@ -5,7 +5,8 @@
  * Protocol: docs/protocols/transactions.md, section 2.
  */
 import { Producer } from '@barnabas/client';
-import type { AppendCondition, ClusterRouter, OpenTransaction, ProducerRecord } from '@barnabas/client';
+import type { AppendCondition, OpenTransaction, ProducerRecord } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { assert } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, v1 } from '@barnabas/protocol';

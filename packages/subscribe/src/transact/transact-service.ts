@@ -1,6 +1,6 @@
 /** The transactions that one node keeps for clients in any language; it ends them when it stops. */
 import type { InvariantError } from '@barnabas/common';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';
 import { IdleProducers } from './idle-producers.js';

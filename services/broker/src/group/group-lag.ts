@@ -6,7 +6,8 @@
  */
 import type { Metrics, Sample } from '@barnabas/common';
 import { listEachOffset } from '@barnabas/client';
-import type { ClusterRouter, FoundOffset, OffsetQuestion } from '@barnabas/client';
+import type { FoundOffset, OffsetQuestion } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { GroupCoordinator } from './group-coordinator.js';
 

@@ -1,12 +1,12 @@
 /**
  * A broker's own part of AdminService/DescribeReplicas: how far the replicas are of the partitions that
- * it leads, as they have told it. Whom to ask is the business of @barnabas/metadata/service.
+ * it leads, as they have told it. Whom to ask is the business of @barnabas/handlers.
  *
  * Errors, each for its partition: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER,
  * LEADER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR (the leader's own log is offline). A full disk is told beside the offsets.
  */
 import type { Clock } from '@barnabas/common';
-import type { LocalReplicas } from '@barnabas/metadata/service';
+import type { LocalReplicas } from '@barnabas/handlers';
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { refusals } from '../core/index.js';

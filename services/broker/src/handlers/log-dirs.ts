@@ -1,7 +1,7 @@
-/** A broker's own part of AdminService/DescribeLogDirs and AlterReplicaLogDirs. Whom to ask is the business of @barnabas/metadata/service. */
+/** A broker's own part of AdminService/DescribeLogDirs and AlterReplicaLogDirs. Whom to ask is the business of @barnabas/handlers. */
 import type { LogManager } from '@barnabas/log';
 import type { MetadataSource } from '@barnabas/metadata';
-import type { LocalLogDirs } from '@barnabas/metadata/service';
+import type { LocalLogDirs } from '@barnabas/handlers';
 import { BarnabasError } from '@barnabas/protocol';
 
 export interface LogDirsAccess {

@@ -1,5 +1,5 @@
 /** Looks at the disks and the groups of this broker every half minute, for its history. */
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
 import { groupProgress } from '../group/group-lag.js';

@@ -2,7 +2,7 @@
  * Access rules that follow those of the source: all that name a mirrored topic in full are made equal to its. Rules for
  * the beginnings of names, for all topics, for groups and for the cluster are each cluster's own.
  */
-import { parseRule, ruleKey } from '@barnabas/metadata/access';
+import { parseRule, ruleKey } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
 import type { MirroredTopic } from './source-cluster.js';
 

@@ -1,4 +1,5 @@
-import type { Admin, FetchedOffset, OffsetToCommit, PartitionToFetch, TopicDescription } from '@barnabas/client';
+import type { Admin, FetchedOffset, OffsetToCommit, TopicDescription } from '@barnabas/client';
+import type { PartitionToFetch } from '@barnabas/client/internals';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { GroupPositions } from './group-positions.js';

@@ -15,7 +15,7 @@
  */
 import { InvariantError, growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
-import type { FetchSubscription, FetchedData, TopicMetadata } from '@barnabas/client';
+import type { FetchSubscription, FetchedData, TopicMetadata } from '@barnabas/client/internals';
 import type { PartitionLog } from '@barnabas/log';
 import type { MirrorTopicImage, SourceEpochImage } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';

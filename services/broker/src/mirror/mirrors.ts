@@ -7,11 +7,11 @@
  */
 import { InvariantError } from '@barnabas/common';
 import { Admin } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
-import { mirrorCoordinatorOf } from '@barnabas/metadata/service';
-import type { LinkStatus } from '@barnabas/metadata/service';
+import { mirrorCoordinatorOf } from '@barnabas/handlers';
+import type { LinkStatus } from '@barnabas/handlers';
 import { BarnabasError, errorFromProto, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';

@@ -1,5 +1,6 @@
 import { ShareGroupAdmin } from '@barnabas/client';
-import type { Admin, ClusterRouter, TopicDescription } from '@barnabas/client';
+import type { Admin, TopicDescription } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { SharePositions } from './share-positions.js';

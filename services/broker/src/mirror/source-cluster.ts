@@ -3,8 +3,10 @@
  * the rate within which this broker fetches. A change of the link's configuration replaces it. To a cluster of Apache
  * Kafka the client speaks through services in this process, which the broker is given (`OpenKafkaLink`).
  */
-import { BarnabasClient, FetchSession } from '@barnabas/client';
-import type { ClusterRouter, MirrorsDescription, TopicDescription, Admin } from '@barnabas/client';
+import { BarnabasClient } from '@barnabas/client';
+import { FetchSession } from '@barnabas/client/internals';
+import type { MirrorsDescription, TopicDescription, Admin } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Timers } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { mirrorConfig } from '@barnabas/metadata';

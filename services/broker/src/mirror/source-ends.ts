@@ -7,7 +7,7 @@
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 
 export interface FollowedPlace {

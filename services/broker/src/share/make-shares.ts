@@ -1,6 +1,6 @@
 /** Puts the coordinator of share groups of a broker together, with the producer of its dead letters. */
 import { Producer } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { BrokerConfig } from '../config.js';
 import type { InternalTopicOptions } from '../coordinator/internal-topic.js';
 import type { SendDeadLetter } from './dead-letters.js';

@@ -2,8 +2,8 @@
  * Reads one partition ahead for a share group, in its own window, so that a partition whose records no consumer takes
  * does not hold up the others. Records are offered to the shard while it has room, and kept until they are sent.
  */
-import { FetchSession } from '@barnabas/client';
-import type { ClusterRouter, FetchedData } from '@barnabas/client';
+import { FetchSession } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';

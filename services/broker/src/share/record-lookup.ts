@@ -2,8 +2,8 @@
  * Reads single records again: those that are delivered again, whose time has come, or that are dead. Offsets near each
  * other are read in one go.
  */
-import { FetchSession } from '@barnabas/client';
-import type { ClusterRouter, FetchSubscription } from '@barnabas/client';
+import { FetchSession } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchSubscription } from '@barnabas/client/internals';
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { SHARE_FETCH_LIMITS } from './partition-reading.js';

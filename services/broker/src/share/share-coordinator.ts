@@ -1,5 +1,5 @@
 /** The coordinator of share groups of a broker: their shard (share/core) on the partitions of __share_group_state that it leads. */
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { LogConfig } from '@barnabas/log';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';

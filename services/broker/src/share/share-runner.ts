@@ -11,7 +11,7 @@
  * Protocol: docs/protocols/share-groups.md.
  */
 import { listOffsets } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';

@@ -5,7 +5,7 @@
  * Errors travel in the answers: those of share/core, coordinator-runtime.ts and coordinator.ts.
  */
 import { listOffsets } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { InvariantError, Random } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';

@@ -6,8 +6,8 @@
  * passed. It asks ever more rarely for a transaction that no coordinator knows: an operator has to end that.
  * Protocol: docs/protocols/transactions.md, section 2.
  */
-import { callLeaders } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import { callLeaders } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { TRANSACTION_STATE_TOPIC, internal } from '@barnabas/protocol';

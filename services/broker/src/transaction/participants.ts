@@ -2,8 +2,8 @@
  * How a coordinator tells the parts of a transaction that it has ended: each partition at its leader, each
  * group at its coordinator, one request for each broker. Parts of topics that have been deleted are done.
  */
-import { callLeaders } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import { callLeaders } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, internal } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';

@@ -11,8 +11,8 @@
  *
  * Partitions that join in one turn of the event loop join by one request.
  */
-import { callTransactionCoordinator } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import { callTransactionCoordinator } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { deferred, InvariantError } from '@barnabas/common';
 import type { Clock, Deferred, Timers } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';

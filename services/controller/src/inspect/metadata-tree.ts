@@ -7,7 +7,7 @@
  *   /local                          this controller, and how far its log goes
  */
 import type { ConfigResource, MetadataImage, TopicImage } from '@barnabas/metadata';
-import { AccessRules, delegationTokenOf } from '@barnabas/metadata/access';
+import { AccessRules, delegationTokenOf } from '@barnabas/metadata/acls';
 import type { StoredMetadata } from './metadata-log.js';
 import { shownConfigValue } from './shown-record.js';
 

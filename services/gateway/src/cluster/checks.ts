@@ -1,5 +1,5 @@
 /** Checks a partition that a client names, before the gateway asks its leader. */
-import type { TopicMetadata } from '@barnabas/client';
+import type { TopicMetadata } from '@barnabas/client/internals';
 import { BarnabasError, noSuchPartition } from '@barnabas/protocol';
 
 /** UNKNOWN_TOPIC_OR_PARTITION for a partition that the topic does not have. */

@@ -15,8 +15,8 @@
  * A subscription is refused or ended with INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION,
  * INCONSISTENT_TOPIC_ID, UNKNOWN_LEADER_EPOCH, OFFSET_OUT_OF_RANGE, KAFKA_STORAGE_ERROR.
  */
-import { FetchSession } from '@barnabas/client';
-import type { ClusterRouter, FetchedData, FetchLimits, FetchSubscription } from '@barnabas/client';
+import { FetchSession } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchedData, FetchLimits, FetchSubscription } from '@barnabas/client/internals';
 import { endedMessage } from '@barnabas/log-service';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/log-service';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';

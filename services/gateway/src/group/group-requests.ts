@@ -12,8 +12,8 @@
  * What a coordinator refuses travels as it does at a broker: in `error` of the answer, or of the group.
  * The calls fail with INVALID_REQUEST (too many groups) alone.
  */
-import { GroupCalls } from '@barnabas/client';
-import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client';
+import { GroupCalls } from '@barnabas/client/internals';
+import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/log-service';
 import { BarnabasError, errorFromProto, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';

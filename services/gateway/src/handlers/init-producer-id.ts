@@ -4,7 +4,7 @@
  *
  * Errors: BROKER_NOT_AVAILABLE (no broker serves), and what the last broker failed with.
  */
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/log-service';
 import { v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';

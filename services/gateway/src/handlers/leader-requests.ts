@@ -8,8 +8,8 @@
  * gateway), INCONSISTENT_TOPIC_ID (ListOffsets: the client means another topic), LEADER_NOT_AVAILABLE when no
  * leader answers in time, KAFKA_STORAGE_ERROR.
  */
-import { callLeaders } from '@barnabas/client';
-import type { ClusterRouter, LeaderCall, TopicMetadata } from '@barnabas/client';
+import { callLeaders } from '@barnabas/client/internals';
+import type { ClusterRouter, LeaderCall, TopicMetadata } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/log-service';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';

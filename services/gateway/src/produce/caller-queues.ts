@@ -6,8 +6,9 @@
  * With acks ALL batches carry a producer id and sequences, so that retries write nothing twice. Queues outlive their
  * caller's records: the next caller goes on with the id (see record-queues.ts).
  */
-import { isBehindOthers, lastRefusalOf, partitionForKey, ProducerIds, ProducerPartition } from '@barnabas/client';
-import type { ClusterRouter, LingerQueue, ProduceDispatcher, TopicMetadata } from '@barnabas/client';
+import { partitionForKey } from '@barnabas/client';
+import { isBehindOthers, lastRefusalOf, ProducerIds, ProducerPartition } from '@barnabas/client/internals';
+import type { ClusterRouter, LingerQueue, ProduceDispatcher, TopicMetadata } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import type { CompressionType, Record as BatchRecord } from '@barnabas/protocol';
 import { RecordBatch } from './record-batch.js';

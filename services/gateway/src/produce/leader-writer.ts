@@ -7,8 +7,9 @@
  * CORRUPT_MESSAGE, UNKNOWN_LEADER_EPOCH, REQUEST_TIMED_OUT (not acknowledged in time), and whatever the leader
  * says that trying again does not mend.
  */
-import { callLeaders, ConditionalAppends, partitionForKey } from '@barnabas/client';
-import type { BatchForwarder, ClusterRouter, PartitionForwarder, TopicMetadata } from '@barnabas/client';
+import { partitionForKey } from '@barnabas/client';
+import { callLeaders, ConditionalAppends } from '@barnabas/client/internals';
+import type { BatchForwarder, ClusterRouter, PartitionForwarder, TopicMetadata } from '@barnabas/client/internals';
 import type { Clock } from '@barnabas/common';
 import { placeOf, toBatchRecord } from '@barnabas/log-service';
 import type { Receipt, WriteCondition, WritePort, Writer, WriteTerms } from '@barnabas/log-service';

@@ -2,8 +2,8 @@
  * A batch of records of thin clients, from its first record to its outcome. It keeps two array slots for each
  * record: who waits for it, and its place there.
  */
-import { sequenceAfter } from '@barnabas/client';
-import type { AppendResult, BuiltBatch } from '@barnabas/client';
+import { sequenceAfter } from '@barnabas/client/internals';
+import type { AppendResult, BuiltBatch } from '@barnabas/client/internals';
 import { assert } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, decodeRecords, NO_PRODUCER, setProducerState } from '@barnabas/protocol';
 import type { BatchBuilderOptions, ProducerState, Record as BatchRecord } from '@barnabas/protocol';

@@ -3,7 +3,7 @@
  * their fates, and answers when all are known, or with what is known when the client's time is over.
  */
 import type { Timer, Timers } from '@barnabas/common';
-import type { AppendResult } from '@barnabas/client';
+import type { AppendResult } from '@barnabas/client/internals';
 import type { Receipt, WriteOutcome, WrittenPart } from '@barnabas/log-service';
 import { BarnabasError } from '@barnabas/protocol';
 

@@ -7,8 +7,8 @@
  * nothing is left in them: brokers see no more producer ids than there are callers at once.
  * What the records take in memory is bounded on arrival (write-budget.ts of log-service).
  */
-import { LingerQueue } from '@barnabas/client';
-import type { BatchForwarder, ClusterRouter, TopicMetadata } from '@barnabas/client';
+import { LingerQueue } from '@barnabas/client/internals';
+import type { BatchForwarder, ClusterRouter, TopicMetadata } from '@barnabas/client/internals';
 import { InvariantError } from '@barnabas/common';
 import { toBatchRecord } from '@barnabas/log-service';
 import type { Receipt, WriteTerms } from '@barnabas/log-service';

@@ -2,8 +2,9 @@
  * Where records without a key go, the same for all callers: to one partition for a while, so that batches fill, and
  * seldom to one behind which many batches wait.
  */
-import { StickyPartitions } from '@barnabas/client';
-import type { PartitionerTopic, TopicMetadata } from '@barnabas/client';
+import { StickyPartitions } from '@barnabas/client/internals';
+import type { PartitionerTopic } from '@barnabas/client';
+import type { TopicMetadata } from '@barnabas/client/internals';
 import type { Random } from '@barnabas/common';
 
 export class StickyTopics {

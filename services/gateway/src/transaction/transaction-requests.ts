@@ -5,8 +5,8 @@
  *
  * What is refused travels in `error` of the answers, as it does at a broker.
  */
-import { callLeaders, callTransactionCoordinator } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import { callLeaders, callTransactionCoordinator } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, CallOptions, Channel, Handlers, ServiceClient } from '@barnabas/rpc';
 import type { TransactService } from '@barnabas/subscribe';

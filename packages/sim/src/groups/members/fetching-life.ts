@@ -3,16 +3,9 @@
  * processes what it reads at once, commits now and then, and gives up what is revoked when it has
  * committed it, if it is not too busy.
  */
-import { FetchSession, GroupCalls, Membership } from '@barnabas/client';
-import type {
-  ClusterRouter,
-  FetchedData,
-  FetchedOffset,
-  FetchSubscription,
-  GroupTopicPartition,
-  OffsetOfMember,
-  ResumedMember,
-} from '@barnabas/client';
+import { FetchSession, GroupCalls, Membership } from '@barnabas/client/internals';
+import type { FetchedOffset, GroupTopicPartition, OffsetOfMember } from '@barnabas/client';
+import type { ClusterRouter, FetchedData, FetchSubscription, ResumedMember } from '@barnabas/client/internals';
 import { BarnabasError, decodeRecords, splitBatches, v1 } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
 import { nameOf } from '../truth/ledger.js';

@@ -3,7 +3,7 @@
  * commits late. What it commits never lies above what the group has committed, so that a lie that happens to be
  * allowed costs the group no record.
  */
-import { GroupCalls } from '@barnabas/client';
+import { GroupCalls } from '@barnabas/client/internals';
 import { partitionKey } from '@barnabas/broker/parts';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { ClientProcess } from '../../cluster/clients/client-process.js';

@@ -1,6 +1,6 @@
 /** A planted bug in groups: see cluster/plants/plant.ts. */
 import type { GroupShard } from '@barnabas/broker/parts';
-import type { MembershipOptions } from '@barnabas/client';
+import type { MembershipOptions } from '@barnabas/client/internals';
 import type { ClusterPlant, PlantSite } from '../../cluster/plants/plant.js';
 import type { Trick } from '../plan.js';
 

@@ -1,0 +1,139 @@
+import * as protocol from '@barnabas/protocol';
+import { AccessRules, CLUSTER_NAME, parseRule, ruleKey } from '@barnabas/metadata/acls';
+import type { Access, AccessRule, AccessSettings } from '@barnabas/metadata/acls';
+import { hasNeeds } from './needs.js';
+
+const closed: AccessSettings = { superUsers: new Set(['User:root']), openWithoutRules: false };
+
+function rules(...list: Partial<AccessRule>[]): AccessRules {
+  return new AccessRules(
+    list.map(({ allow = true, ...given }) => {
+      const rule = {
+        resourceType: 'TOPIC',
+        patternType: 'LITERAL',
+        resourceName: 'clicks',
+        principal: 'User:ann',
+        host: '*',
+        operation: 'READ',
+        ...given,
+      } as const;
+      return [ruleKey(rule), allow ? 'ALLOW' : 'DENY'] as const;
+    }),
+  );
+}
+
+function may(
+  of: AccessRules,
+  access: Partial<Access> = {},
+  principal = 'User:ann',
+  host = '10.0.0.1',
+  settings = closed,
+): boolean {
+  return of.decide(
+    principal,
+    host,
+    { operation: 'READ', resourceType: 'TOPIC', resourceName: 'clicks', ...access },
+    settings,
+  ).allowed;
+}
+
+test('what no rule allows is denied, but for super users and clusters that are open', () => {
+  expect(may(rules())).toBe(false);
+  expect(may(rules(), {}, 'User:root')).toBe(true);
+  const open = { ...closed, openWithoutRules: true };
+  expect(may(rules(), {}, 'User:ann', '*', open)).toBe(true);
+  expect(may(rules({ principal: 'User:bob' }), {}, 'User:ann', '*', open)).toBe(false);
+});
+
+test.each<[string, Partial<AccessRule>, boolean]>([
+  ['its own name', {}, true],
+  ['another topic', { resourceName: 'click' }, false],
+  ['the beginning of the name', { patternType: 'PREFIXED', resourceName: 'cli' }, true],
+  ['another beginning', { patternType: 'PREFIXED', resourceName: 'clo' }, false],
+  ['all topics', { resourceName: '*' }, true],
+  ['all groups', { resourceType: 'GROUP', resourceName: '*' }, false],
+  ['everyone', { principal: 'User:*' }, true],
+  ['another user', { principal: 'User:bob' }, false],
+  ['the address', { host: '10.0.0.1' }, true],
+  ['another address', { host: '10.0.0.2' }, false],
+  ['everything', { operation: 'ALL' }, true],
+  ['another operation', { operation: 'WRITE' }, false],
+])('a rule for %s', (_, rule, allowed) => {
+  expect(may(rules(rule))).toBe(allowed);
+  // A denial that matches wins over any allowance.
+  expect(
+    may(rules({ operation: 'ALL', principal: 'User:*' }, { ...rule, host: rule.host ?? '10.0.0.1', allow: false })),
+  ).toBe(!allowed);
+});
+
+test('reading includes looking, and writing settings includes reading them', () => {
+  expect(may(rules(), { operation: 'DESCRIBE' })).toBe(false);
+  expect(may(rules({ operation: 'READ' }), { operation: 'DESCRIBE' })).toBe(true);
+  expect(may(rules({ operation: 'DESCRIBE' }), { operation: 'READ' })).toBe(false);
+  expect(may(rules({ operation: 'ALTER_CONFIGS' }), { operation: 'DESCRIBE_CONFIGS' })).toBe(true);
+});
+
+test.each([
+  ['no JSON', 'x', 'ALLOW'],
+  ['too few parts', '["TOPIC"]', 'ALLOW'],
+  [
+    'an unknown type',
+    ruleKey({
+      resourceType: 'SHELF' as never,
+      patternType: 'LITERAL',
+      resourceName: 'x',
+      principal: 'User:a',
+      host: '*',
+      operation: 'READ',
+    }),
+    'ALLOW',
+  ],
+  [
+    'another cluster',
+    ruleKey({
+      resourceType: 'CLUSTER',
+      patternType: 'LITERAL',
+      resourceName: 'x',
+      principal: 'User:a',
+      host: '*',
+      operation: 'ALTER',
+    }),
+    'ALLOW',
+  ],
+  [
+    'a principal without a type',
+    ruleKey({
+      resourceType: 'TOPIC',
+      patternType: 'LITERAL',
+      resourceName: 'x',
+      principal: 'a',
+      host: '*',
+      operation: 'READ',
+    }),
+    'ALLOW',
+  ],
+  [
+    'another effect',
+    ruleKey({
+      resourceType: 'CLUSTER',
+      patternType: 'LITERAL',
+      resourceName: CLUSTER_NAME,
+      principal: 'User:a',
+      host: '*',
+      operation: 'ALTER',
+    }),
+    'PERHAPS',
+  ],
+])('refuses %s', (_, key, effect) => {
+  expect(() => parseRule(key, effect)).toThrow(/no access rule/);
+});
+
+test('every call of the public API says what it needs', () => {
+  const services = Object.entries(protocol.v1).filter(([name]) => /^[A-Z]\w*ServiceDefinition$/.test(name));
+  expect(services.length).toBeGreaterThanOrEqual(7);
+  for (const [, definition] of services) {
+    const { fullName, methods } = definition as unknown as { fullName: string; methods: object };
+    for (const method of Object.keys(methods))
+      expect([fullName, method, hasNeeds(fullName, method)]).toEqual([fullName, method, true]);
+  }
+});

@@ -1,0 +1,135 @@
+/** What answers leave out because their caller may not see it: whole entries of lists, and topics that others use. */
+import { BarnabasError } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
+import { topicOfSubject } from '@barnabas/metadata';
+import type { ResourceType } from '@barnabas/metadata/acls';
+
+/** Whether the caller may DESCRIBE the resource. */
+export type Sees = (type: ResourceType, name: string) => boolean;
+
+/** `lists`: as `sees`, and true for who may describe the cluster. `method` as in the service's definition. */
+export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists: Sees): unknown {
+  /** Topics that are gone have no name. */
+  const isSeen = (one: { readonly topic: string } | undefined) =>
+    one === undefined || one.topic === '' || sees('TOPIC', one.topic);
+  const seenOf = (versions: readonly v1.SchemaVersion[]) =>
+    versions.filter(({ subject }) => sees('TOPIC', topicOfSubject(subject)));
+  switch (method) {
+    case 'listSubjects': {
+      const { versions } = answer as v1.ListSubjectsResponse;
+      return { versions: seenOf(versions) };
+    }
+    case 'getSchemaVersion': {
+      const { referencedBy, ...rest } = answer as v1.GetSchemaVersionResponse;
+      return { ...rest, referencedBy: seenOf(referencedBy) };
+    }
+    case 'getSchema': {
+      const { versions, ...rest } = answer as v1.GetSchemaResponse;
+      const seen = seenOf(versions);
+      if (seen.length > 0) return { ...rest, versions: seen };
+      throw new BarnabasError(
+        'TOPIC_AUTHORIZATION_FAILED',
+        'the caller may not DESCRIBE any topic with this schema: an administrator can allow it with "barnabas acls add"',
+      );
+    }
+    case 'describeTenants': {
+      const { tenants } = answer as v1.DescribeTenantsResponse;
+      // A caller that may see a topic of that name may see all topics whose names begin with it.
+      return { tenants: tenants.filter(({ prefix }) => lists('TOPIC', prefix)) };
+    }
+    case 'listGroups': {
+      const { groups, ...rest } = answer as v1.ListGroupsResponse;
+      return { ...rest, groups: groups.filter(({ groupId }) => lists('GROUP', groupId)) };
+    }
+    case 'listShareGroups': {
+      const { groups, ...rest } = answer as v1.ListShareGroupsResponse;
+      return { ...rest, groups: groups.filter(({ groupId }) => lists('GROUP', groupId)) };
+    }
+    case 'listTransactions': {
+      const { transactions, ...rest } = answer as v1.ListTransactionsResponse;
+      const listed = transactions.filter(({ transactionalId }) => lists('TRANSACTIONAL_ID', transactionalId));
+      return { ...rest, transactions: listed };
+    }
+    case 'fetchOffsets': {
+      const { offsets, ...rest } = answer as v1.FetchOffsetsResponse;
+      return { ...rest, offsets: offsets.filter(({ partition }) => isSeen(partition)) };
+    }
+    case 'describeGroups': {
+      const { groups } = answer as v1.DescribeGroupsResponse;
+      const visible = (member: v1.DescribedMember): v1.DescribedMember => ({
+        ...member,
+        subscription: member.subscription && {
+          ...member.subscription,
+          topics: member.subscription.topics.filter((topic) => sees('TOPIC', topic)),
+        },
+        assignment: member.assignment.filter(isSeen),
+        target: member.target.filter(isSeen),
+      });
+      return { groups: groups.map((group) => ({ ...group, members: group.members.map(visible) })) };
+    }
+    case 'describeStreamsGroups': {
+      const { groups } = answer as v1.DescribeStreamsGroupsResponse;
+      const seen = (names: readonly string[]) => names.filter((name) => sees('TOPIC', name));
+      const seenOf = <T extends { readonly name: string }>(all: readonly T[]) =>
+        all.filter(({ name }) => sees('TOPIC', name));
+      const visible = (subtopology: v1.Subtopology): v1.Subtopology => ({
+        ...subtopology,
+        sourceTopics: seen(subtopology.sourceTopics),
+        repartitionSinkTopics: seen(subtopology.repartitionSinkTopics),
+        repartitionSourceTopics: seenOf(subtopology.repartitionSourceTopics),
+        stateChangelogTopics: seenOf(subtopology.stateChangelogTopics),
+        copartitionGroups: subtopology.copartitionGroups.map(({ topics }) => ({ topics: seen(topics) })),
+      });
+      return {
+        groups: groups.map(({ topology, ...group }) => ({
+          ...group,
+          topology: topology && { ...topology, subtopologies: topology.subtopologies.map(visible) },
+        })),
+      };
+    }
+    case 'describeShareGroups': {
+      const { groups } = answer as v1.DescribeShareGroupsResponse;
+      const visible = (member: v1.ShareGroupMember): v1.ShareGroupMember => ({
+        ...member,
+        topics: member.topics.filter((topic) => sees('TOPIC', topic)),
+      });
+      return {
+        groups: groups.map((group) => ({
+          ...group,
+          settings: group.settings && withoutHidden(group.settings, sees),
+          members: group.members.map(visible),
+          partitions: group.partitions.filter(isSeen),
+        })),
+      };
+    }
+    case 'readShareGroupState': {
+      const { state, error } = answer as v1.ReadShareGroupStateResponse;
+      return {
+        error,
+        state: state && {
+          ...state,
+          settings: state.settings && withoutHidden(state.settings, sees),
+          config: state.config && withoutHidden(state.config, sees),
+          partitions: state.partitions.filter(isSeen),
+        },
+      };
+    }
+    case 'describeTransactions': {
+      const { transactions } = answer as v1.DescribeTransactionsResponse;
+      return {
+        transactions: transactions.map((transaction) => ({
+          ...transaction,
+          partitions: transaction.partitions.filter(isSeen),
+          groups: transaction.groups.filter((group) => sees('GROUP', group)),
+        })),
+      };
+    }
+    default:
+      return answer;
+  }
+}
+
+function withoutHidden(settings: v1.ShareGroupSettings, sees: Sees): v1.ShareGroupSettings {
+  const { deadLetterTopic } = settings;
+  return deadLetterTopic === '' || sees('TOPIC', deadLetterTopic) ? settings : { ...settings, deadLetterTopic: '' };
+}

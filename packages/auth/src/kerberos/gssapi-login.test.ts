@@ -1,0 +1,190 @@
+/** Logins by GSSAPI, of a client whose tickets are made here as a KDC makes them. With a real one: test/compatibility/kerberos. */
+import type { SaslMechanism } from '@barnabas/rpc';
+import { KerberosAcceptor } from './acceptor.js';
+import { DerFields, readOne, TAG, write, writeInteger, writeSequence } from './der.js';
+import { KerberosKey, USAGE } from './encryption.js';
+import { gssapiLogin } from './gssapi-login.js';
+import { KerberosNames } from './kerberos-names.js';
+
+const [NOW, MINUTE] = [Date.parse('2026-12-22T08:00:00Z'), 60_000];
+const REALM = 'CASTLE';
+const serviceKey = { principal: 'kafka/gate', realm: REALM, version: 2, type: 18, key: Buffer.alloc(32, 1) };
+const sessionBytes = Buffer.alloc(32, 2);
+const session = new KerberosKey(18, sessionBytes);
+
+const text = (value: string) => write(TAG.text, Buffer.from(value));
+const octets = (value: Buffer) => write(TAG.octets, value);
+const time = (ms: number) => write(TAG.time, Buffer.from(new Date(ms).toISOString().replaceAll(/[-:T]|\.\d+/g, '')));
+const nameOf = (name: string) =>
+  writeSequence([
+    [0, writeInteger(1)],
+    [1, write(TAG.sequence, ...name.split('/').map(text))],
+  ]);
+const flags = (value: number) => write(TAG.bitString, Buffer.from([0, value >>> 24, value >>> 16, value >>> 8, value]));
+const sealed = (type: number, version: number, cipher: Buffer) =>
+  writeSequence([
+    [0, writeInteger(type)],
+    [1, writeInteger(version)],
+    [2, octets(cipher)],
+  ]);
+
+interface Facts {
+  readonly client?: string;
+  readonly claims?: string;
+  readonly realm?: string;
+  readonly service?: string;
+  readonly key?: Buffer;
+  readonly endsAt?: number;
+  readonly madeAt?: number;
+  readonly wantsReply?: boolean;
+  readonly ticketFlags?: number;
+  readonly way?: string;
+  readonly type?: number;
+}
+
+/** What a client's GSSAPI sends first. */
+function ticket(facts: Facts = {}): Buffer {
+  const { client = 'ann', realm = REALM, service = 'kafka/gate', key = serviceKey.key, type = 18, way = '' } = facts;
+  const sessionOf = writeSequence([
+    [0, writeInteger(18)],
+    [1, octets(sessionBytes)],
+  ]);
+  const transited = writeSequence([
+    [0, writeInteger(1)],
+    [1, octets(Buffer.from(way))],
+  ]);
+  const inner = writeSequence([
+    [0, flags(facts.ticketFlags ?? 0)],
+    [1, sessionOf],
+    [2, text(realm)],
+    [3, nameOf(client)],
+    [4, transited],
+    [5, time(NOW - MINUTE)],
+    [7, time(facts.endsAt ?? NOW + 600 * MINUTE)],
+  ]);
+  const hidden = new KerberosKey(18, key).encrypt(USAGE.ticket, write(0x60 + 3, inner));
+  const whole = writeSequence([
+    [0, writeInteger(5)],
+    [1, text(REALM)],
+    [2, nameOf(service)],
+    [3, sealed(type, 2, hidden)],
+  ]);
+  const gssFlags = Buffer.alloc(24);
+  gssFlags.writeUInt32LE(facts.wantsReply === true ? 2 : 0, 20);
+  const checksum = writeSequence([
+    [0, writeInteger(0x8003)],
+    [1, octets(gssFlags)],
+  ]);
+  const authenticator = writeSequence([
+    [0, writeInteger(5)],
+    [1, text(realm)],
+    [2, nameOf(facts.claims ?? client)],
+    [3, checksum],
+    [4, writeInteger(7)],
+    [5, time(facts.madeAt ?? NOW)],
+    [7, writeInteger(1_000)],
+  ]);
+  const proof = session.encrypt(USAGE.authenticator, write(0x60 + 2, authenticator));
+  const request = writeSequence([
+    [0, writeInteger(5)],
+    [1, writeInteger(14)],
+    [2, flags(0)],
+    [3, write(0x60 + 1, whole)],
+    [4, sealed(18, 2, proof)],
+  ]);
+  const start = Buffer.from('06092a864886f7120102020100', 'hex');
+  return write(0x60, start, write(0x60 + 14, request));
+}
+
+/** The client's last message, as RFC 4121 has it. */
+function signed(body: Buffer, key = session): Buffer {
+  const header = Buffer.from('050400ff00000000000000000000000a', 'hex');
+  const signature = key.checksum(USAGE.initiatorSeal, Buffer.concat([body, header]));
+  header.writeUInt16BE(signature.length, 4);
+  return Buffer.concat([header, body, signature]);
+}
+
+const NO_LAYER = Buffer.from([1, 0, 0, 0]);
+
+function server(rules?: string): SaslMechanism {
+  const keytab = { entries: () => [serviceKey] };
+  const acceptor = new KerberosAcceptor({ keytab, serviceName: 'kafka', now: () => NOW });
+  return gssapiLogin(acceptor, new KerberosNames(REALM, rules));
+}
+
+async function logIn(at: SaslMechanism, given: Buffer): Promise<string | undefined> {
+  const exchange = at.begin();
+  const offer = await exchange.answer(given);
+  expect([offer.isDone, offer.message.subarray(16, 20)]).toEqual([false, NO_LAYER]);
+  return (await exchange.answer(signed(NO_LAYER))).identity?.principal;
+}
+
+test('a ticket lets its owner in, and its message counts once', async () => {
+  const at = server();
+  const given = ticket();
+  expect(await logIn(at, given)).toBe('User:ann');
+  expect(await logIn(at, ticket())).toBe('User:ann');
+  await expect(at.begin().answer(given)).rejects.toThrow('was replayed');
+});
+
+test('a client that wants to know the server gets proof first', async () => {
+  const exchange = server().begin();
+  const { message } = await exchange.answer(ticket({ wantsReply: true }));
+  const reply = readOne(message, 0x60).subarray(13);
+  const proof = session.decrypt(USAGE.reply, new DerFields(new DerFields(reply, 15).raw(2)).octets(2));
+  expect(new DerFields(proof, 27).time(0)).toBe(NOW);
+  const offer = await exchange.answer(Buffer.alloc(0));
+  expect(offer.message.subarray(16, 20)).toEqual(NO_LAYER);
+  // Whatever the client says to whom it logs in, the ticket decides.
+  const last = await exchange.answer(signed(Buffer.concat([NO_LAYER, Buffer.from('root')])));
+  expect([last.isDone, last.identity?.principal]).toEqual([true, 'User:ann']);
+});
+
+test.each([
+  ['an old one', { endsAt: NOW - 6 * MINUTE }, 'has expired: get a new one with kinit'],
+  ['one of a slow clock', { madeAt: NOW - 6 * MINUTE }, 'clocks of client and server differ'],
+  ['one that is not valid yet', { ticketFlags: 1 << 24 }, 'is not valid yet'],
+  ['one for another service', { service: 'http/gate' }, 'no key for http/gate@CASTLE'],
+  ['one of an old type', { type: 23 }, 'no key of the ticket’s encryption type 23'],
+  ['one of another key', { key: Buffer.alloc(32, 9) }, 'made with another key than the keytab’s'],
+  ['one of somebody else', { claims: 'bob' }, 'belongs to another client'],
+  ['one by unknown ways', { realm: 'ABROAD', way: 'BETWEEN' }, 'no KDC vouches'],
+])('%s is refused', async (_, facts, why) => {
+  const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(why) };
+  await expect(server().begin().answer(ticket(facts))).rejects.toMatchObject(failure);
+});
+
+test('what is no ticket is refused, wherever it breaks off', async () => {
+  const at = server();
+  const given = ticket();
+  const failure = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+  for (let length = 0; length < given.length; length += 7) {
+    await expect(at.begin().answer(given.subarray(0, length))).rejects.toMatchObject(failure);
+  }
+  await expect(at.begin().answer(Buffer.from('\0ann\0secret'))).rejects.toMatchObject(failure);
+});
+
+test('a client proves that it has the ticket’s key, and gets no layer', async () => {
+  const begun = async () => {
+    const exchange = server().begin();
+    await exchange.answer(ticket());
+    return exchange;
+  };
+  const other = new KerberosKey(18, Buffer.alloc(32, 5));
+  await expect((await begun()).answer(signed(NO_LAYER, other))).rejects.toThrow('is not signed');
+  await expect((await begun()).answer(NO_LAYER)).rejects.toThrow('is not signed');
+  await expect((await begun()).answer(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('use TLS');
+});
+
+test('users are named as before, or by Kafka’s rules', async () => {
+  const nameBy = (rules?: string, facts?: Facts) => logIn(server(rules), ticket(facts));
+  expect(await nameBy(undefined, { client: 'ann/admin' })).toBe('User:ann/admin');
+  expect(await nameBy(undefined, { realm: 'ABROAD' })).toBe('User:ann@ABROAD');
+  expect(await nameBy('DEFAULT', { client: 'ann/admin' })).toBe('User:ann');
+  const rules = 'RULE:[2:$1-$2@$0](.*-ADMIN@CASTLE)s/-ADMIN@.*//L, RULE:[1:$1@$0](.*@ABROAD)s/@/-/g/U, DEFAULT';
+  expect(await nameBy(rules, { client: 'Ann/ADMIN' })).toBe('User:ann');
+  expect(await nameBy(rules, { realm: 'ABROAD' })).toBe('User:ANN-ABROAD');
+  expect(await nameBy(rules)).toBe('User:ann');
+  await expect(nameBy('DEFAULT', { realm: 'ABROAD' })).rejects.toThrow('no rule of sasl.kerberos.principal.to.local');
+  expect(() => server('RULE:[1:$1')).toThrow('"RULE:[1:$1" is not');
+});

@@ -1,0 +1,62 @@
+/** GSSAPI's part that is ours, with a Kerberos that believes every ticket. The real one: test/kerberos. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { hostBased } from '@barnabas/rpc';
+import type { KerberosLibrary } from '@barnabas/rpc';
+import { KerberosService } from './kerberos-service.js';
+import { KerberosNames } from './kerberos-names.js';
+
+const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-kerberos-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function keytab(name: string, secret: string): string {
+  const file = path.join(directory, name);
+  writeFileSync(file, secret);
+  return file;
+}
+
+const library: KerberosLibrary = {
+  initializeClient: () => Promise.reject(new Error('a server asks for no ticket')),
+  initializeServer: async (service) => ({
+    contextComplete: service === 'barnabas@castle.example',
+    username: '',
+    async step(this: { username: string }, ticket: string) {
+      if (ticket === 'forged') throw new Error('decrypt integrity check failed');
+      this.username = ticket;
+      return null;
+    },
+  }),
+};
+
+const service = (file: string, now = () => 0) =>
+  new KerberosService({
+    service: 'barnabas/castle.example',
+    keytab: file,
+    library,
+    now,
+    names: new KerberosNames('CASTLE'),
+  });
+
+test('a ticket gives a token that every node with the same keytab takes, for an hour', async () => {
+  const file = keytab('shared', 'one');
+  const { token, lifetimeMs } = await service(file).accept('ann@CASTLE');
+  const identity = await service(file, () => lifetimeMs - 1).authenticate(token);
+  expect(identity.principal).toBe('User:ann');
+  const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+  await expect(service(file, () => lifetimeMs).authenticate(token)).rejects.toMatchObject(refused);
+  await expect(service(keytab('other', 'two')).authenticate(token)).rejects.toMatchObject(refused);
+  await expect(service(file).authenticate(token.replace('gssapi.', 'gssapi.e'))).rejects.toMatchObject(refused);
+  await expect(service(file).accept('forged')).rejects.toMatchObject(refused);
+});
+
+test('who comes from another realm, or has a second part, is another one', async () => {
+  const own = service(keytab('names', 'x'));
+  const nameOf = async (principal: string) => (await own.authenticate((await own.accept(principal)).token)).principal;
+  expect(await nameOf('ann@ABROAD')).toBe('User:ann@ABROAD');
+  expect(await nameOf('ann/admin@CASTLE')).toBe('User:ann/admin');
+});
+
+test.each(['barnabas', 'barnabas/', 'barnabas/host@CASTLE', 'a/b/c'])('%s is no service for all nodes', (name) => {
+  expect(() => hostBased(name)).toThrow('sasl.kerberos.service.name must be');
+});

@@ -1,0 +1,88 @@
+/**
+ * GSSAPI with Kerberos over gRPC; for connections of other protocols there is kerberos/gssapi-login.ts. A client sends its
+ * ticket once, by AuthenticationService/Authenticate, and gets a token for `authorization: Bearer`, as with SCRAM.
+ *
+ * All nodes share one service principal and its keytab, since a client may be sent to any of them. Tokens are signed with
+ * a key that comes from the keytab, so each holds at every node, until a new keytab or its end.
+ *
+ * The protocol itself is done by the npm package `kerberos`, which is loaded only where GSSAPI is configured.
+ */
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import type { Identity, KerberosContext, KerberosLibrary, Mechanism } from '@barnabas/rpc';
+import { hostBased, loadKerberos, notAuthenticated } from '@barnabas/rpc';
+import type { KerberosNames } from './kerberos-names.js';
+
+export interface KerberosServiceOptions {
+  /** sasl.kerberos.service.name: `barnabas/castle.example.org`. */
+  readonly service: string;
+  readonly keytab: string;
+  readonly names: KerberosNames;
+  readonly library?: KerberosLibrary;
+  /** Epoch milliseconds. */
+  readonly now?: () => number;
+}
+
+interface Token {
+  readonly user: string;
+  readonly until: number;
+}
+
+const TOKEN_MS = 3_600_000;
+const PREFIX = 'gssapi.';
+
+export class KerberosService implements Mechanism {
+  readonly scheme = 'bearer';
+  readonly #library: KerberosLibrary;
+  readonly #service: string;
+  readonly #key: Buffer;
+
+  constructor(private readonly options: KerberosServiceOptions) {
+    this.#service = hostBased(options.service);
+    this.#key = createHash('sha256').update('barnabas token').update(readFileSync(options.keytab)).digest();
+    // MIT's library takes the place of the keytab from here alone.
+    process.env['KRB5_KTNAME'] = options.keytab;
+    this.#library = options.library ?? loadKerberos();
+  }
+
+  readonly takes = (value: string): boolean => value.startsWith(PREFIX);
+
+  /** A ticket for a token. The answer's message is for the client, by which it knows the server. */
+  async accept(ticket: string): Promise<{ message: string; token: string; lifetimeMs: number }> {
+    let context: KerberosContext;
+    let message: string | null;
+    try {
+      context = await this.#library.initializeServer(this.#service);
+      message = await context.step(ticket);
+    } catch {
+      throw notAuthenticated();
+    }
+    if (!context.contextComplete) throw notAuthenticated();
+    const token: Token = { user: this.#userOf(context.username), until: this.#now() + TOKEN_MS };
+    const body = Buffer.from(JSON.stringify(token)).toString('base64url');
+    return { message: message ?? '', token: `${PREFIX}${body}.${this.#sign(body)}`, lifetimeMs: TOKEN_MS };
+  }
+
+  async authenticate(value: string): Promise<Identity> {
+    const [, body = '', signature = ''] = value.split('.');
+    const [expected, given] = [Buffer.from(this.#sign(body)), Buffer.from(signature)];
+    if (expected.length !== given.length || !timingSafeEqual(expected, given)) throw notAuthenticated();
+    const { user, until } = JSON.parse(Buffer.from(body, 'base64url').toString('utf8')) as Token;
+    const isValid = () => this.#now() < until;
+    if (!isValid()) throw notAuthenticated();
+    return { principal: `User:${user}`, isValid };
+  }
+
+  #userOf(principal: string): string {
+    const at = principal.lastIndexOf('@');
+    return this.options.names.userOf(principal.slice(0, at), principal.slice(at + 1));
+  }
+
+  #sign(body: string): string {
+    return createHmac('sha256', this.#key).update(body).digest('base64url');
+  }
+
+  #now(): number {
+    return this.options.now?.() ?? Date.now();
+  }
+}

@@ -1,0 +1,40 @@
+import type { Command } from 'commander';
+import { layersOf } from '@barnabas/node';
+import { createProgram } from '../program.js';
+
+const run = () => async () => {};
+const program = createProgram({ version: '0', run, writeOut() {}, writeError() {}, json: false });
+
+/** Variables that stand for an option of any command. */
+const variablesOf = (command: Command): string[] => [
+  ...command.options.flatMap(({ envVar }) => envVar ?? []),
+  ...command.commands.flatMap(variablesOf),
+];
+
+test('--set and --config take keys, with values as people type them, and --config a file besides', async () => {
+  let flags: object = {};
+  const asked =
+    () =>
+    async (...parsed: unknown[]) => {
+      flags = (parsed.at(-1) as Command).opts();
+    };
+  const parser = createProgram({ version: '0', run: asked, writeOut() {}, writeError() {}, json: false });
+  const argv = ['--config', 'node.yaml', '--set', 'log.retention.ms=7d', '--config', 'log.segment.bytes=64MiB'];
+  await parser.parseAsync(['start', ...argv], { from: 'user' });
+  expect(flags).toMatchObject({ config: 'node.yaml', set: ['log.retention.ms=7d', 'log.segment.bytes=64MiB'] });
+  const { set } = flags as { readonly set: readonly string[] };
+  expect(layersOf({ dataDir: 'data', set }, {}).at(-1)?.values).toEqual({
+    'log.retention.ms': '604800000',
+    'log.segment.bytes': '67108864',
+  });
+});
+
+test('a node starts in a shell that has the variables of clients', () => {
+  const variables = [...variablesOf(program), 'BARNABAS_PROFILE', 'BARNABAS_CA', 'BARNABAS_LOGIN'];
+  expect(variables).toEqual(expect.arrayContaining(['BARNABAS_BOOTSTRAP', 'BARNABAS_CONNECT_URL']));
+  // Commands that read a node's files take its keys from where the node does.
+  const ofNodes = 'BARNABAS_ENCRYPTION_KEYS_LOCATION';
+  const environment = Object.fromEntries(variables.filter((name) => name !== ofNodes).map((name) => [name, 'x']));
+  const found = layersOf({ dataDir: 'data' }, environment).find(({ source }) => source === 'environment');
+  expect(found?.values).toEqual({});
+});

@@ -1,0 +1,2 @@
+/** The earlier import path of @barnabas/node. */
+export * from '@barnabas/node';

@@ -1,0 +1,47 @@
+/**
+ * The client's building blocks, for gateways and brokers: ClusterRouter (finds and reaches leaders), BatchForwarder (sends
+ * complete batches in order, with retries), FetchSession (reads partitions within a byte window) and group membership.
+ */
+export { StickyPartitions } from './producer/sticky-partitions.js';
+export { withLeader, withoutLearned } from './cluster/cluster-view.js';
+export type * from './cluster/cluster-view.js';
+export { ClusterRouter } from './cluster/cluster-router.js';
+export type { ClusterRouterParts, LeaderEndpoint } from './cluster/cluster-router.js';
+export type { Endpoint } from './cluster/broker-endpoints.js';
+export { callLeaders } from './cluster/leader-calls.js';
+export { whenPartitionKnown } from './cluster/news.js';
+export type { PartitionWait } from './cluster/news.js';
+export type { LeaderCall } from './cluster/leader-calls.js';
+export { MetadataCache } from './cluster/metadata-cache.js';
+export type { MetadataCacheParts } from './cluster/metadata-cache.js';
+export { NodePool } from './cluster/node-pool.js';
+export type { NodeCallOptions, NodePoolParts } from './cluster/node-pool.js';
+export { ConditionalAppends } from './producer/dispatch/conditional-appends.js';
+export { BatchForwarder, PartitionForwarder } from './producer/dispatch/batch-forwarder.js';
+/** @deprecated Use `PartitionForwarder`. */
+export { PartitionForwarder as ForwardLane } from './producer/dispatch/batch-forwarder.js';
+export type { BatchForwarderOptions } from './producer/dispatch/batch-forwarder.js';
+export { LeaderProduceStream } from './producer/dispatch/leader-produce-stream.js';
+export type { LeaderProduceStreamParts, ProduceAnswer } from './producer/dispatch/leader-produce-stream.js';
+export type { AppendResult, OutboundBatch, WireCondition } from './producer/dispatch/outbound.js';
+export { isBehindOthers, lastRefusalOf } from './producer/dispatch/partition-sender.js';
+export type { ProduceDispatcher } from './producer/dispatch/produce-dispatcher.js';
+export { LingerQueue } from './producer/linger-queue.js';
+export { ProducerIds } from './producer/producer-ids.js';
+export { sequenceAfter } from './producer/partition-sequences.js';
+export { ProducerPartition } from './producer/producer-partition.js';
+export type { BuiltBatch } from './producer/producer-partition.js';
+export { FetchSession } from './fetch/fetch-session.js';
+export type { FetchSessionOptions, FetchSubscription } from './fetch/fetch-session.js';
+export { LeaderFetchStream } from './fetch/leader-fetch-stream.js';
+export type { LeaderFetchStreamParts, StreamSubscriber } from './fetch/leader-fetch-stream.js';
+export type { ReplicaBatches, ReplicaPosition, ReplicaReadOptions } from './fetch/replica-batches.js';
+export type { FetchedData, FetchLimits, FetchListener } from './fetch/partition-fetcher.js';
+export { callCoordinator, callTransactionCoordinator } from './transactions/coordinator-calls.js';
+export { GroupCalls } from './group/group-calls.js';
+export type { GroupCallOptions, GroupClient, WholeGroupClient } from './group/group-calls.js';
+export { Membership } from './group/membership.js';
+export type { ResumedMember } from './group/core/member-rules.js';
+export type { MembershipListener, MembershipOptions } from './group/membership.js';
+export { MemberOffsets, NOBODYS_MEMBER } from './group/member-offsets.js';
+export type { CommitOptions, MemberPorts, PartitionToFetch } from './group/member-offsets.js';

@@ -1,0 +1,179 @@
+/**
+ * Appends finished batches of others: what a gateway does with the batches of its clients. Each sender
+ * keeps the order of its own batches; senders of different clients do not wait for each other.
+ *
+ * A batch without producer id and sequence is sent again only where the first attempt is known not
+ * to have been appended. With them it is sent again until its deadline, in order, and what the leader
+ * says about sequences goes back to the client, who numbered the batches. The client takes a clear refusal
+ * for a proof that the batch is nowhere: after an attempt without a clear answer it gets none.
+ */
+import { BarnabasError, forEachBatch, v1 } from '@barnabas/protocol';
+import type { ClusterRouter } from '../../cluster/cluster-router.js';
+import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../../options/producer-options.js';
+import { LastingRefusals, isFailure, mayHaveBeenAppended, perhapsAppended } from './outbound.js';
+import type { AppendResult, BatchSize, OutboundBatch, WireCondition } from './outbound.js';
+import { PartitionSender } from './partition-sender.js';
+import type { BatchFeed, Verdict } from './partition-sender.js';
+import { ProduceDispatcher } from './produce-dispatcher.js';
+
+export interface BatchForwarderOptions {
+  /** Requests on their way to one leader at once. */
+  readonly maxInFlight: number;
+  /** Bytes of batches in one request; a larger batch goes alone. */
+  readonly maxRequestSize: number;
+  readonly requestTimeoutMs: number;
+}
+
+/** Longer than a healthy leader takes. */
+const SLOW_AFTER_MS = 250;
+
+export class BatchForwarder {
+  readonly #router: ClusterRouter;
+  readonly #dispatchers: ReadonlyMap<v1.Acks, ProduceDispatcher>;
+
+  constructor(router: ClusterRouter, options: BatchForwarderOptions) {
+    this.#router = router;
+    this.#dispatchers = new Map(
+      [v1.Acks.ALL, v1.Acks.LEADER, v1.Acks.NONE].map((acks) => [
+        acks,
+        new ProduceDispatcher(router, { ...options, acks, slowAfterMs: SLOW_AFTER_MS }),
+      ]),
+    );
+  }
+
+  /** An ordered way to a partition. Costs little; make one for each client stream, partition and acks. */
+  forPartition(topic: string, partition: number, acks: v1.Acks): PartitionForwarder {
+    return new PartitionForwarder(this.#router, this.dispatcher(acks), topic, partition);
+  }
+
+  /** @deprecated Call `forPartition`. */
+  lane(topic: string, partition: number, acks: v1.Acks): PartitionForwarder {
+    return this.forPartition(topic, partition, acks);
+  }
+
+  /** What sends the requests with these acks, for senders of other kinds that are to share them. */
+  dispatcher(acks: v1.Acks): ProduceDispatcher {
+    const dispatcher = this.#dispatchers.get(acks === v1.Acks.UNSPECIFIED ? v1.Acks.ALL : acks);
+    if (dispatcher === undefined) throw new BarnabasError('INVALID_REQUIRED_ACKS', `acks ${acks} is not known`);
+    return dispatcher;
+  }
+
+  close(): void {
+    const error = new BarnabasError('NETWORK_EXCEPTION', 'this node is stopping: send again to another');
+    for (const dispatcher of this.#dispatchers.values()) dispatcher.close(error);
+  }
+}
+
+export class PartitionForwarder {
+  readonly #router: ClusterRouter;
+  readonly #dispatcher: ProduceDispatcher;
+  readonly #sender: PartitionSender<ForwardedBatch>;
+  readonly #feed = new ForwardFeed();
+
+  constructor(router: ClusterRouter, dispatcher: ProduceDispatcher, topic: string, partition: number) {
+    this.#router = router;
+    this.#dispatcher = dispatcher;
+    this.#sender = new PartitionSender(topic, partition, this.#feed, MAX_IN_FLIGHT_WITH_IDEMPOTENCE);
+  }
+
+  /**
+   * Appends batches, after all that were given to this sender before. Rejects with what the leader said,
+   * or with REQUEST_TIMED_OUT after `timeoutMs`. Keeps a view of `batches` until then.
+   */
+  append(batches: Buffer, timeoutMs: number, condition?: WireCondition, traceparent?: string): Promise<AppendResult> {
+    return new Promise((resolve, reject) => {
+      const deadlineMs = this.#router.environment.clock.monotonic() + timeoutMs;
+      const batch = new ForwardedBatch(batches, deadlineMs, condition, traceparent, (outcome) => {
+        if (isFailure(outcome)) reject(outcome);
+        else resolve(outcome);
+      });
+      this.#feed.push(batch);
+      this.#dispatcher.ready(this.#sender, deadlineMs);
+    });
+  }
+}
+
+class ForwardedBatch implements OutboundBatch {
+  readonly isIdempotent: boolean;
+  readonly recordCount: number;
+  attempts = 0;
+  ordinal = 0;
+  isUncertain = false;
+  isSettled = false;
+  readonly #onSettled: (outcome: AppendResult | BarnabasError) => void;
+
+  /** Refuses bytes that are not record batches. */
+  constructor(
+    readonly bytes: Buffer,
+    readonly deadlineMs: number,
+    readonly condition: WireCondition | undefined,
+    readonly traceparent: string | undefined,
+    onSettled: (outcome: AppendResult | BarnabasError) => void,
+  ) {
+    this.#onSettled = onSettled;
+    let isIdempotent = true;
+    let records = 0;
+    forEachBatch(bytes, ({ producerId, lastOffsetDelta }) => {
+      if (producerId < 0) isIdempotent = false;
+      records += lastOffsetDelta + 1;
+    });
+    this.isIdempotent = isIdempotent;
+    this.recordCount = records;
+  }
+
+  get sizeInBytes(): number {
+    return this.bytes.length;
+  }
+
+  settle(outcome: AppendResult | BarnabasError): void {
+    if (this.isSettled) return;
+    this.isSettled = true;
+    this.#onSettled(outcome);
+  }
+}
+
+class ForwardFeed implements BatchFeed<ForwardedBatch> {
+  readonly isBlocked = false;
+  readonly #queue: ForwardedBatch[] = [];
+  readonly #lastingRefusals = new LastingRefusals();
+
+  push(batch: ForwardedBatch): void {
+    this.#queue.push(batch);
+  }
+
+  peek(): BatchSize | undefined {
+    return this.#queue[0];
+  }
+
+  next(): ForwardedBatch {
+    return this.#queue.shift() as ForwardedBatch;
+  }
+
+  judge(batch: ForwardedBatch, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<ForwardedBatch> {
+    // A gap behind a batch that is still to be sent again is no gap of the client's making.
+    const isGap = error.errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || error.errorName === 'UNKNOWN_PRODUCER_ID';
+    const isOwnGap = isGap && !isOldest;
+    const maySendAgain = batch.isIdempotent || !batch.isUncertain;
+    const isForClient = this.#lastingRefusals.isForClient(error, isOldest, isBehind);
+    if (isOwnGap || (error.retriable && maySendAgain && !isForClient)) return { kind: 'retry' };
+    // A leader that has the batch recognises it before it looks at the condition.
+    if (error.errorName === 'APPEND_CONFLICT') return { kind: 'fail', error };
+    const isClear = !mayHaveBeenAppended(error);
+    return { kind: 'fail', error: batch.isUncertain && isClear ? perhapsAppended(error) : error };
+  }
+
+  expire(nowMs: number): number {
+    for (const batch of [...this.#queue]) {
+      if (batch.deadlineMs > nowMs) continue;
+      this.#queue.splice(this.#queue.indexOf(batch), 1);
+      batch.settle(new BarnabasError('REQUEST_TIMED_OUT', 'the leader could not be reached in time; nothing was sent'));
+    }
+    return this.#queue.reduce((next, { deadlineMs }) => Math.min(next, deadlineMs), Number.POSITIVE_INFINITY);
+  }
+
+  failed(): void {}
+  accepted(): void {
+    this.#lastingRefusals.over();
+  }
+  drained(): void {}
+}

@@ -1,0 +1,73 @@
+/**
+ * barnabas.v1.AdminService, the same on brokers and gateways: what admin-calls.ts says goes to the
+ * active controller, and the answer to a change waits until this node's own image shows it, so that a
+ * client that goes on at the same node finds what it has just made. The rest is told by who knows it:
+ *   configurations   describe-configs.ts
+ *   replicas         describe-replicas.ts
+ *   mirrors          describe-mirrors.ts, alter-mirrors.ts
+ *   directories      log-dirs.ts
+ * Errors of what is passed on are the controller's, or ControllerClient's where none answers.
+ */
+import { v1 } from '@barnabas/protocol';
+import { service } from '@barnabas/rpc';
+import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
+import { forControllerCalls } from '@barnabas/metadata/admin';
+import type { ControllerMethod } from '@barnabas/metadata/admin';
+import { describeClientQuotas } from '@barnabas/metadata';
+import type { AdminController } from '@barnabas/metadata/follower';
+import { alterMirrors } from './alter-mirrors.js';
+import { describeConfigs } from './describe-configs.js';
+import type { DescribeConfigsOptions } from './describe-configs.js';
+import { describeMirrors } from './describe-mirrors.js';
+import type { DescribeMirrorsOptions } from './describe-mirrors.js';
+import { describeReplicas } from './describe-replicas.js';
+import type { DescribeReplicasOptions } from './describe-replicas.js';
+import { timed } from './forwarding.js';
+import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.js';
+import type { LogDirsOptions } from './log-dirs.js';
+import { assertLoaded } from './views.js';
+
+export interface AdminForwarderOptions
+  extends DescribeConfigsOptions,
+    DescribeReplicasOptions,
+    DescribeMirrorsOptions,
+    LogDirsOptions {
+  readonly controller: AdminController;
+}
+
+type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
+
+/** Until a change must have come down to this node; after that the answer is given all the same. */
+const APPEARANCE_TIMEOUT_MS = 5_000;
+
+export function adminForwarder(options: AdminForwarderOptions): ServiceRegistration {
+  const { source, controller } = options;
+  const shown = async <R extends object>(answer: Promise<R>): Promise<R> => {
+    const response = await answer;
+    const { metadataOffset }: { readonly metadataOffset?: number } = response;
+    if (metadataOffset !== undefined)
+      await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);
+    return response;
+  };
+  const forwarded = forControllerCalls<Pick<AdminHandlers, ControllerMethod>>((method) => (request, context) => {
+    const { timeoutMs = 0 }: { readonly timeoutMs?: number } = request;
+    return shown<object>(controller[method](request, timed({ timeoutMs }, context)));
+  });
+  const handlers: AdminHandlers = {
+    ...forwarded,
+    describeClientQuotas: async (request) => {
+      assertLoaded(source.image);
+      return describeClientQuotas(source.image, request);
+    },
+    describeConfigs: (request, context) => describeConfigs(options, request, context),
+    describeReplicas: (request, context) => describeReplicas(options, request, context),
+    alterMirrors: (request, context) =>
+      shown(
+        alterMirrors(options, request, context, (change) => controller.alterMirrors(change, timed(request, context))),
+      ),
+    describeMirrors: (request, context) => describeMirrors(options, request, context),
+    describeLogDirs: (request, context) => describeLogDirs(options, request, context),
+    alterReplicaLogDirs: (request, context) => alterReplicaLogDirs(options, request, context),
+  };
+  return service(v1.AdminServiceDefinition, handlers);
+}

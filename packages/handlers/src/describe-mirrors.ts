@@ -1,0 +1,118 @@
+/**
+ * AdminService/DescribeMirrors, the same on brokers and gateways: what the metadata log says of links and mirror topics,
+ * and what each link's coordinator found at its last look at the other cluster. A coordinator that cannot be asked is
+ * named in the link's problems.
+ *
+ * Errors: RESOURCE_NOT_FOUND for a link that is not there, BROKER_NOT_AVAILABLE while this node has no metadata.
+ */
+import { InvariantError } from '@barnabas/common';
+import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { CallContext, Connector } from '@barnabas/rpc';
+import type { MetadataImage, MetadataSource, TopicImage } from '@barnabas/metadata';
+import { mirrorSourceMessage, mirrorTopicMessage } from '@barnabas/metadata';
+import { callBroker, isForwarded } from './forwarding.js';
+import { assertLoaded } from './views.js';
+
+export type LinkStatus = Pick<v1.MirrorLink, 'sourceClusterId' | 'problems' | 'commitsAgeMs'>;
+
+/** Links that this broker coordinates. */
+export interface LocalLinks {
+  /** node.id of this broker. */
+  readonly brokerId: number;
+  status(link: string): LinkStatus;
+  /** Those of the topics that cannot follow topics of the other cluster, and why. Rejects if that does not answer. */
+  cannotFollow(link: string, topics: readonly string[]): Promise<ReadonlyMap<string, BarnabasError>>;
+}
+
+export interface DescribeMirrorsOptions {
+  readonly source: MetadataSource;
+  readonly connector: Connector;
+  readonly interBrokerListener?: string | undefined;
+  /** Absent on a gateway. */
+  readonly links?: LocalLinks | undefined;
+}
+
+/** The broker that looks after a link: the same on every node that has the same image; -1 if none serves. */
+export function mirrorCoordinatorOf({ brokers }: MetadataImage, link: string): number {
+  const serving = [...brokers.values()].filter(({ fenced, inControlledShutdown }) => !fenced && !inControlledShutdown);
+  const ids = serving.map(({ id }) => id).sort((one, other) => one - other);
+  let hash = 0;
+  for (let index = 0; index < link.length; index++) hash = (hash * 31 + link.charCodeAt(index)) % 65_521;
+  return ids[hash % ids.length] ?? -1;
+}
+
+export async function describeMirrors(
+  options: DescribeMirrorsOptions,
+  { links: asked }: v1.DescribeMirrorsRequest,
+  context: CallContext,
+): Promise<v1.DescribeMirrorsResponse> {
+  const { image } = options.source;
+  assertLoaded(image);
+  const known = [...image.configs.mirrors.keys()].sort();
+  const missing = asked.find((name) => !known.includes(name));
+  if (missing !== undefined) {
+    throw new BarnabasError('RESOURCE_NOT_FOUND', `there is no link ${JSON.stringify(missing)}`, { link: missing });
+  }
+  const names = asked.length === 0 ? known : known.filter((name) => asked.includes(name));
+  const links = await Promise.all(names.map((name) => describeLink(options, image, name, context)));
+  const topics = [...image.topics.values()].filter(
+    ({ mirror }) => mirror !== undefined && (asked.length === 0 || asked.includes(mirror.link)),
+  );
+  return { links, topics: topics.sort((one, other) => (one.name < other.name ? -1 : 1)).flatMap(describeTopic) };
+}
+
+async function describeLink(
+  options: DescribeMirrorsOptions,
+  image: MetadataImage,
+  name: string,
+  context: CallContext,
+): Promise<v1.MirrorLink> {
+  const configs = Object.fromEntries(image.configs.of({ type: 'mirror', name }));
+  const coordinatorId = mirrorCoordinatorOf(image, name);
+  return { name, configs, coordinatorId, ...(await statusOf(options, coordinatorId, name, context)) };
+}
+
+async function statusOf(
+  { source, connector, interBrokerListener, links }: DescribeMirrorsOptions,
+  coordinatorId: number,
+  name: string,
+  context: CallContext,
+): Promise<LinkStatus> {
+  if (links !== undefined && (links.brokerId === coordinatorId || isForwarded(context))) return links.status(name);
+  const broker = source.image.brokers.get(coordinatorId);
+  if (broker === undefined) return { sourceClusterId: '', problems: ['no broker serves that could look after it'] };
+  try {
+    const answer = await callBroker(
+      { connector, broker, interBrokerListener, context },
+      v1.AdminServiceDefinition,
+      (client, call) => client.describeMirrors({ links: [name] }, call),
+    );
+    const [link] = answer.links;
+    const { sourceClusterId = '', problems = [], commitsAgeMs } = link ?? {};
+    return { sourceClusterId, problems, commitsAgeMs };
+  } catch (error) {
+    if (error instanceof InvariantError) throw error;
+    const why = toBarnabasError(error).message;
+    return { sourceClusterId: '', problems: [`its coordinator, broker ${coordinatorId}, does not answer: ${why}`] };
+  }
+}
+
+function describeTopic({ id: topicId, name: topic, mirror, partitions }: TopicImage): v1.MirrorTopic[] {
+  if (mirror === undefined) return [];
+  const { state } = mirrorTopicMessage(topicId, mirror);
+  return [
+    {
+      topic,
+      topicId,
+      state,
+      source: mirrorSourceMessage(mirror),
+      partitions: partitions.map(({ mirror: at }) => ({
+        sourceEpochs: (at?.sourceEpochs ?? []).map((epoch) => ({ ...epoch })),
+        promotedLeaderEpoch: at?.promotedLeaderEpoch ?? -1,
+        cutOffset: at?.cut?.offset ?? -1,
+        cutEndOffset: at?.cut?.endOffset ?? -1,
+        cutLeaderEpoch: at?.cut?.leaderEpoch ?? -1,
+      })),
+    },
+  ];
+}

@@ -1,0 +1,75 @@
+/**
+ * HistoryService, the same on brokers and gateways: each broker is asked for its own history, at once. A call that was
+ * passed on goes no further.
+ *
+ * Errors: INVALID_REQUEST for too many names. For each broker BROKER_ID_NOT_REGISTERED, BROKER_NOT_AVAILABLE, whatever a
+ * call to it fails with, and UNSUPPORTED_VERSION if it keeps no history yet.
+ */
+import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { service } from '@barnabas/rpc';
+import type { CallContext, Connector, ServiceRegistration } from '@barnabas/rpc';
+import type { MetadataSource } from '@barnabas/metadata';
+import { callBroker } from './forwarding.js';
+import { assertLoaded } from './views.js';
+
+/** The history of this broker. */
+export interface LocalHistory {
+  /** node.id of this broker. */
+  readonly brokerId: number;
+  describe(request: v1.DescribeHistoryRequest): v1.BrokerHistory;
+}
+
+export interface HistoryOptions {
+  readonly source: MetadataSource;
+  readonly connector: Connector;
+  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  readonly interBrokerListener?: string | undefined;
+  /** Absent on a gateway. */
+  readonly history?: LocalHistory | undefined;
+}
+
+const MAX_NAMES = 1_000;
+
+export function historyService(options: HistoryOptions): ServiceRegistration {
+  const { source, history } = options;
+  return service(v1.HistoryServiceDefinition, {
+    describeHistory: async (request, context) => {
+      assertLoaded(source.image);
+      if (request.names.length > MAX_NAMES) {
+        throw new BarnabasError('INVALID_REQUEST', `at most ${MAX_NAMES} names can be given: give none for all`);
+      }
+      const ids = request.brokerIds.length > 0 ? new Set(request.brokerIds) : new Set(source.image.brokers.keys());
+      const one = async (brokerId: number): Promise<v1.BrokerHistory> => {
+        try {
+          return brokerId === history?.brokerId
+            ? history.describe(request)
+            : await ask(options, brokerId, request, context);
+        } catch (error) {
+          return v1.BrokerHistory.create({ brokerId, error: errorToProto(toBarnabasError(error)) });
+        }
+      };
+      return { brokers: await Promise.all([...ids].sort((a, b) => a - b).map(one)) };
+    },
+  });
+}
+
+async function ask(
+  { source, connector, interBrokerListener }: HistoryOptions,
+  brokerId: number,
+  request: v1.DescribeHistoryRequest,
+  context: CallContext,
+): Promise<v1.BrokerHistory> {
+  const broker = source.image.brokers.get(brokerId);
+  if (broker === undefined) {
+    throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${brokerId}: see which are registered`);
+  }
+  const way = { connector, broker, interBrokerListener, context };
+  const { brokers } = await callBroker(way, v1.HistoryServiceDefinition, (client, call) =>
+    client.describeHistory({ ...request, brokerIds: [brokerId] }, call),
+  );
+  const [answer] = brokers;
+  if (answer === undefined) {
+    throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the broker has left itself out of its answer');
+  }
+  return answer;
+}

@@ -1,0 +1,26 @@
+/** Makes a topic that nodes share, `_schemas` for example, with its first record. The controller makes it once, however many ask. */
+import { errorFromProto } from '@barnabas/protocol';
+import type { ControllerClient } from '@barnabas/metadata/follower';
+import type { MetadataSource } from '@barnabas/metadata';
+import { SCHEMAS_TOPIC } from '@barnabas/metadata';
+
+export interface SharedTopicParts {
+  readonly source: Pick<MetadataSource, 'image' | 'waitFor'>;
+  readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
+}
+
+const TIMEOUT_MS = 30_000;
+/** As offsets.topic.replication.factor: fewer where fewer brokers serve, and one of them may be down. */
+const REPLICAS = 3;
+const CONFIGS = { 'cleanup.policy': 'compact', 'min.insync.replicas': '2' };
+
+export async function makeSharedTopic(name: string, { source, controller }: SharedTopicParts): Promise<void> {
+  if (source.image.topics.named(name) !== undefined) return;
+  const request = { name, partitions: 1, replicationFactor: REPLICAS, configs: CONFIGS };
+  const { result, metadataOffset } = await controller.createInternalTopic(request, { timeoutMs: TIMEOUT_MS });
+  if (result?.error !== undefined) throw errorFromProto(result.error);
+  await source.waitFor((image) => image.offset >= metadataOffset, TIMEOUT_MS);
+}
+
+/** The topic of the schema registry. */
+export const makeSchemasTopic = (parts: SharedTopicParts): Promise<void> => makeSharedTopic(SCHEMAS_TOPIC, parts);

@@ -1,0 +1,116 @@
+/** Clients' metrics: what is wanted of whom, and what a node shows of it. */
+import type { Sample } from '@barnabas/common';
+import { noMetrics } from '@barnabas/common';
+import { internal, v1 } from '@barnabas/protocol';
+import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
+import { ClientValues, MAX_VALUES } from './client-values.js';
+import { telemetry } from './telemetry.js';
+
+let network: TestNetwork;
+let source: ReturnType<typeof smallCluster>;
+let samples: () => Iterable<Sample>;
+
+beforeEach(() => {
+  network = new TestNetwork();
+  source = smallCluster();
+  const metrics = { ...noMetrics, sampledEach: (_: unknown, read: () => Iterable<Sample>) => void (samples = read) };
+  network.serve('node:1', telemetry({ source, clock: network.time, metrics }));
+});
+afterEach(() => network.close());
+
+function subscription(resourceName: string, entries: Record<string, string | undefined>): void {
+  const resourceType = internal.ConfigRecordResourceType.CLIENT_METRICS;
+  for (const [key, value] of Object.entries(entries)) {
+    source.write({ $case: 'config', config: { resourceType, resourceName, key, value } });
+  }
+}
+
+const values = { 'producer.record.send.total': 7, 'consumer.records.lag': 3 };
+
+function push(clientInstanceId = 'one', more: Partial<v1.PushTelemetryRequest> = {}, user = 'ada') {
+  const metrics = Object.entries(values).map(([name, value]) => ({ name, value }));
+  const client = network.connector.channel('node:1').client(v1.TelemetryServiceDefinition);
+  const request = {
+    clientInstanceId,
+    clientSoftwareName: 'a',
+    clientSoftwareVersion: '1',
+    terminating: false,
+    metrics,
+  };
+  const caller = { principal: `User:${user}`, clientId: '', listener: '', address: '127.0.0.1', gateway: undefined };
+  return network.until(client.pushTelemetry({ ...request, ...more }, { onBehalfOf: caller }));
+}
+
+const shown = () => [...samples()].map(({ labels, value }) => `${labels['instance']} ${labels['metric']} ${value}`);
+
+test('nothing is wanted, and nothing shown, without a subscription', async () => {
+  await expect(push()).resolves.toEqual({ pushIntervalMs: 60_000, requestedMetrics: [] });
+  expect(shown()).toEqual([]);
+});
+
+test('subscriptions that match a client are put together', async () => {
+  subscription('lag', { metrics: 'org.apache.kafka.consumer.', 'interval.ms': '1000' });
+  subscription('old', { metrics: 'producer.', 'interval.ms': '200', match: 'client_software_version=1|2' });
+  subscription('other', {
+    metrics: '*',
+    'interval.ms': '100',
+    match: 'client_software_version=1,client_instance_id=x',
+  });
+  await expect(push()).resolves.toEqual({ pushIntervalMs: 200, requestedMetrics: ['consumer.', 'producer.'] });
+  expect(shown()).toEqual(['one producer.record.send.total 7', 'one consumer.records.lag 3']);
+  await expect(push('one', { clientSoftwareVersion: '12' })).resolves.toMatchObject({
+    requestedMetrics: ['consumer.'],
+  });
+  expect(shown()).toEqual(['one consumer.records.lag 3']);
+  await expect(push('x')).resolves.toEqual({ pushIntervalMs: 100, requestedMetrics: ['*'] });
+});
+
+test('a client that ends or stays away is forgotten', async () => {
+  subscription('all', { metrics: '*', 'interval.ms': '1000' });
+  await push('one');
+  await push('two');
+  await push('one', { terminating: true });
+  expect(shown()).toHaveLength(2);
+  network.time.advance(1_500);
+  expect(shown()).toHaveLength(2);
+  network.time.advance(500);
+  expect(shown()).toEqual([]);
+});
+
+test("another user's values are neither replaced nor forgotten", async () => {
+  subscription('all', { metrics: 'producer.', 'interval.ms': '1000' });
+  await push();
+  const refusal = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('that of another client') };
+  const metrics = [{ name: 'producer.record.send.total', value: 8 }];
+  await expect(push('one', { metrics }, 'eve')).rejects.toMatchObject(refusal);
+  await expect(push('one', { terminating: true }, 'eve')).rejects.toMatchObject(refusal);
+  expect(shown()).toEqual(['one producer.record.send.total 7']);
+  network.time.advance(2_000);
+  await push('one', { metrics }, 'eve');
+  expect(shown()).toEqual(['one producer.record.send.total 8']);
+});
+
+test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
+  ['1 to 64 characters', '', {}],
+  ['1 to 64 characters', 'x'.repeat(65), {}],
+  ['at most 100 metrics', 'one', { metrics: Array.from({ length: 101 }, (_, at) => ({ name: `m${at}`, value: 1 })) }],
+  ['is no name of a metric', 'one', { metrics: [{ name: 'a"} 1\nb', value: 1 }] }],
+])('refused: %s', async (message, id, more) => {
+  await expect(push(id, more)).rejects.toMatchObject({
+    errorName: 'INVALID_REQUEST',
+    message: expect.stringContaining(message),
+  });
+});
+
+test('what finds no room is left out until others are gone', () => {
+  const kept = new ClientValues();
+  const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, at) => [`m${at}`, at]));
+  const client = (untilMs: number) => ({ principal: 'User:ada', clientId: 'c', values: all, untilMs });
+  kept.keep('one', client(10), 0);
+  kept.keep('two', client(20), 0);
+  kept.keep('three', client(20), 0);
+  expect([kept.clients, kept.leftOut]).toEqual([2, 1]);
+  kept.keep('two', client(30), 0);
+  kept.keep('three', client(30), 10);
+  expect([kept.clients, kept.leftOut]).toEqual([2, 1]);
+});

@@ -1,0 +1,101 @@
+/**
+ * TelemetryService, the same on brokers and gateways: clients push their metrics to whichever node they talk to, which
+ * shows the newest on its /metrics page. Subscriptions in the metadata log say what is wanted of whom.
+ *
+ * Errors: INVALID_REQUEST (an instance id that is empty, too long or another principal's, too many metrics, a name that is
+ * none).
+ */
+import type { Clock, Metrics } from '@barnabas/common';
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import { service } from '@barnabas/rpc';
+import type { ServiceRegistration } from '@barnabas/rpc';
+import type { MetadataSource } from '@barnabas/metadata';
+import { isWanted, wantedOf } from '@barnabas/metadata';
+import { ClientValues } from './client-values.js';
+import { assertLoaded } from './views.js';
+
+export interface TelemetryOptions {
+  readonly source: MetadataSource;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+}
+
+/** After so long a client from which nothing is wanted asks again. */
+const ASK_AGAIN_MS = 60_000;
+const MAX_ID_LENGTH = 64;
+const MAX_METRICS = 100;
+const NAME = /^[a-z0-9][a-z0-9._-]{0,199}$/;
+
+export function telemetry({ source, clock, metrics }: TelemetryOptions): ServiceRegistration {
+  const values = valuesOf(metrics);
+  metrics.sampledEach?.(
+    {
+      name: 'barnabas_client_metrics',
+      help: 'What clients have pushed to this node last, by the metric’s name, the client id and the client’s instance id.',
+      labels: ['metric', 'client_id', 'instance'],
+    },
+    () => values.samples(clock.monotonic()),
+  );
+  metrics.sampled(
+    { name: 'barnabas_client_metrics_clients', help: 'Clients that push their metrics to this node.' },
+    () => values.clients,
+  );
+  metrics.sampled(
+    { name: 'barnabas_client_metrics_left_out', help: 'Pushes of clients’ metrics for which the node had no room.' },
+    () => values.leftOut,
+  );
+
+  return service(v1.TelemetryServiceDefinition, {
+    pushTelemetry: async (request, { caller }) => {
+      check(request);
+      assertLoaded(source.image);
+      const { clientInstanceId, clientSoftwareName, clientSoftwareVersion, metrics: pushed, terminating } = request;
+      const wanted = wantedOf(source.image.configs.clientMetrics, {
+        client_instance_id: clientInstanceId,
+        client_id: caller.clientId,
+        client_software_name: clientSoftwareName,
+        client_software_version: clientSoftwareVersion,
+        client_source_address: caller.address,
+      });
+      const now = clock.monotonic();
+      if (values.isOthers(clientInstanceId, caller.principal, now)) {
+        throw new BarnabasError('INVALID_REQUEST', 'client_instance_id is that of another client: make a random one');
+      }
+      if (terminating || wanted === undefined) {
+        values.forget(clientInstanceId);
+        return { pushIntervalMs: ASK_AGAIN_MS, requestedMetrics: [] };
+      }
+      const kept = pushed.filter(({ name }) => isWanted(wanted, name)).map(({ name, value }) => [name, value] as const);
+      const untilMs = now + 2 * wanted.intervalMs;
+      const { principal, clientId } = caller;
+      values.keep(clientInstanceId, { principal, clientId, values: new Map(kept), untilMs }, now);
+      return { pushIntervalMs: wanted.intervalMs, requestedMetrics: [...wanted.metrics] };
+    },
+    listClientMetricsResources: async () => {
+      assertLoaded(source.image);
+      return { names: [...source.image.configs.clientMetrics.keys()].sort() };
+    },
+  });
+}
+
+/** Roles of one process share a metrics page. */
+const VALUES = new WeakMap<Metrics, ClientValues>();
+
+function valuesOf(metrics: Metrics): ClientValues {
+  const values = VALUES.get(metrics) ?? new ClientValues();
+  VALUES.set(metrics, values);
+  return values;
+}
+
+function check({ clientInstanceId: id, metrics }: v1.PushTelemetryRequest): void {
+  const named = metrics.find(({ name }) => !NAME.test(name));
+  const problem =
+    id === '' || id.length > MAX_ID_LENGTH
+      ? `client_instance_id has 1 to ${MAX_ID_LENGTH} characters`
+      : metrics.length > MAX_METRICS
+        ? `a client pushes at most ${MAX_METRICS} metrics at once`
+        : named !== undefined
+          ? `${JSON.stringify(named.name.slice(0, 200))} is no name of a metric: lower-case letters, digits, '.', '_' and '-'`
+          : undefined;
+  if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
+}

@@ -1,0 +1,81 @@
+/** Images as the messages of MetadataService. Topics are converted once for each of their states. */
+import type { QuorumVoter } from '@barnabas/common/config';
+import { BarnabasError, errorToProto } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
+import { clientEndpointOf, isInternalTopic, lostReplicaMessages, topicNameProblem } from '@barnabas/metadata';
+import type { BrokerImage, MetadataImage, TopicImage } from '@barnabas/metadata';
+
+const converted = new WeakMap<TopicImage, v1.Topic>();
+
+export function topicMessage(topic: TopicImage): v1.Topic {
+  const known = converted.get(topic);
+  if (known !== undefined) return known;
+  const message: v1.Topic = {
+    name: topic.name,
+    topicId: topic.id,
+    internal: isInternalTopic(topic.name),
+    partitions: topic.partitions.map((state, partition) => ({
+      partition,
+      leader: state.leader,
+      leaderEpoch: state.leaderEpoch,
+      replicas: [...state.replicas],
+      isr: [...state.isr],
+      eligibleLeaderReplicas: [...state.eligibleLeaderReplicas],
+      addingReplicas: [...state.addingReplicas],
+      removingReplicas: [...state.removingReplicas],
+      partitionEpoch: state.partitionEpoch,
+      lostReplicas: lostReplicaMessages(state.lostReplicas),
+    })),
+    error: undefined,
+  };
+  converted.set(topic, message);
+  return message;
+}
+
+/** All topics, by name. */
+export function allTopics(image: MetadataImage): v1.Topic[] {
+  const topics = [...image.topics.values()];
+  topics.sort((one, other) => (one.name < other.name ? -1 : 1));
+  return topics.map(topicMessage);
+}
+
+/** What stands for a topic that cannot be described. */
+export function topicError(name: string, error: BarnabasError): v1.Topic {
+  return { name, topicId: '', internal: false, partitions: [], error: errorToProto(error) };
+}
+
+/** Why there is no topic of this name. */
+export function missingTopic(name: string): BarnabasError {
+  const problem = topicNameProblem(name);
+  return problem === undefined
+    ? new BarnabasError(
+        'UNKNOWN_TOPIC_OR_PARTITION',
+        `topic ${name} does not exist: create it, or wait for its creation to reach this node`,
+        { topic: name },
+      )
+    : new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
+}
+
+/** `listener`: by which the client came, and goes on to the brokers. */
+export function brokerMessage(broker: BrokerImage, listener: string): v1.Broker {
+  const { host, port } = clientEndpointOf(broker, listener) ?? { host: '', port: 0 };
+  const { id, rack, fenced, inControlledShutdown, decommissioning, machine } = broker;
+  return { id, host, port, rack, fenced, inControlledShutdown, decommissioning, machine };
+}
+
+/** All registered brokers, by id. */
+export function allBrokers(image: MetadataImage, listener: string): v1.Broker[] {
+  const brokers = [...image.brokers.values()].sort((one, other) => one.id - other.id);
+  return brokers.map((broker) => brokerMessage(broker, listener));
+}
+
+export function controllerMessages(voters: readonly QuorumVoter[]): v1.ControllerNode[] {
+  return voters.map(({ id, host, port }) => ({ id, host, port }));
+}
+
+/** An image of no cluster: this node has only just started. */
+export function assertLoaded(image: MetadataImage): void {
+  if (image.clusterId === '') {
+    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this node has not loaded the metadata of its cluster yet: retry');
+  }
+}

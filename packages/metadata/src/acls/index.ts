@@ -1,0 +1,5 @@
+/** ACLs and delegation tokens as the metadata log stores them, and how an ACL matches a request. */
+export * from './authorizer.js';
+export { delegationTokenOf } from './delegation-token.js';
+export type { DelegationToken } from './delegation-token.js';
+export { DELEGATION_TOKEN, formatDelegationToken } from './delegation-token.js';

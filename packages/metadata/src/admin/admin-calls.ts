@@ -1,0 +1,113 @@
+/**
+ * Each call of AdminService, described once. From its entry follow its check of access (access/needs.ts), its quota
+ * (quota/quota-control.ts), its way to the controller (service/admin-forwarder.ts, follower/controller-client.ts) and who must
+ * have a handler for it. The command line, edges and Kafka's port make these calls, and so are under the same rules.
+ */
+import { v1 } from '@barnabas/protocol';
+import type { Access } from '../acls/authorizer.js';
+import { cluster, each, nothing, on } from './operations.js';
+import type { Needs } from './operations.js';
+import { createPartitions, createTopics, deleteTopics } from './mutations.js';
+import type { Mutation } from './mutations.js';
+
+export type AdminMethod = keyof typeof v1.AdminServiceDefinition.methods;
+
+interface AdminCall {
+  /**
+   * `controller`: brokers and gateways pass it on to the active controller, for as long as `timeout_ms` of its request says. An
+   * answer with a `metadata_offset` waits until their own image shows the change. `node`: they answer it themselves.
+   */
+  readonly by: 'controller' | 'node';
+  /** Making it twice does no harm, so it is sent to the controller again when its outcome is unknown. */
+  readonly repeatable?: true;
+  readonly needs: Needs;
+  /** How it counts against controller_mutation_rate. */
+  readonly mutation?: Mutation;
+}
+
+const names = (of: readonly { readonly name: string }[]): string[] => of.map(({ name }) => name);
+
+function configs(operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', resource: v1.ConfigResource | undefined): Access[] {
+  switch (resource?.type) {
+    case v1.ConfigResourceType.TOPIC:
+      return each(operation, 'TOPIC', [resource.name]);
+    case v1.ConfigResourceType.GROUP:
+      return each(operation, 'GROUP', [resource.name]);
+    case v1.ConfigResourceType.USER:
+    case v1.ConfigResourceType.ACL:
+    case v1.ConfigResourceType.MIRROR:
+    case v1.ConfigResourceType.TENANT:
+      return cluster('ALTER');
+    default:
+      return cluster(operation);
+  }
+}
+
+const TABLE = {
+  createTopics: {
+    by: 'controller',
+    needs: ({ topics }: v1.CreateTopicsRequest) => [
+      ...each('CREATE', 'TOPIC', names(topics)),
+      // A mirror reads the other cluster as the link, which may see more there than the caller.
+      ...(topics.some(({ mirror }) => mirror !== undefined) ? cluster('ALTER') : []),
+    ],
+    mutation: createTopics,
+  },
+  deleteTopics: {
+    by: 'controller',
+    needs: (request: v1.DeleteTopicsRequest) => each('DELETE', 'TOPIC', request.names),
+    mutation: deleteTopics,
+  },
+  createPartitions: {
+    by: 'controller',
+    needs: ({ topics }: v1.CreatePartitionsRequest) => each('ALTER', 'TOPIC', names(topics)),
+    mutation: createPartitions,
+  },
+  describeConfigs: {
+    by: 'node',
+    needs: ({ resources }: v1.DescribeConfigsRequest) =>
+      resources.flatMap((resource) => configs('DESCRIBE_CONFIGS', resource)),
+  },
+  incrementalAlterConfigs: {
+    by: 'controller',
+    needs: ({ resources }: v1.IncrementalAlterConfigsRequest) =>
+      resources.flatMap(({ resource }) => configs('ALTER_CONFIGS', resource)),
+  },
+  describeClientQuotas: { by: 'node', needs: on('DESCRIBE_CONFIGS') },
+  // The answer leaves out those that the caller has no part in (access/answers.ts).
+  describeTenants: { by: 'controller', repeatable: true, needs: nothing },
+  alterPartitionReassignments: { by: 'controller', needs: on('ALTER') },
+  listPartitionReassignments: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
+  electLeaders: { by: 'controller', needs: on('ALTER') },
+  describeReplicas: { by: 'node', needs: on('DESCRIBE') },
+  // Asking a broker that is being emptied to be emptied changes nothing.
+  decommissionBroker: { by: 'controller', repeatable: true, needs: on('ALTER') },
+  unregisterBroker: { by: 'controller', needs: on('ALTER') },
+  describeQuorum: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
+  addVoter: { by: 'controller', needs: on('ALTER') },
+  removeVoter: { by: 'controller', needs: on('ALTER') },
+  transferQuorumLeadership: { by: 'controller', needs: on('ALTER') },
+  describeFeatures: { by: 'controller', repeatable: true, needs: nothing },
+  updateFeatures: { by: 'controller', needs: on('ALTER') },
+  alterMirrors: { by: 'controller', needs: on('ALTER') },
+  describeMirrors: { by: 'node', needs: on('DESCRIBE') },
+  describeLogDirs: { by: 'node', needs: on('DESCRIBE') },
+  alterReplicaLogDirs: { by: 'node', needs: on('ALTER') },
+} satisfies Record<AdminMethod, AdminCall>;
+
+export const ADMIN_CALLS: Readonly<Record<AdminMethod, AdminCall>> = TABLE;
+
+/** The calls that the controller answers. */
+export type ControllerMethod = {
+  [M in AdminMethod]: (typeof TABLE)[M]['by'] extends 'controller' ? M : never;
+}[AdminMethod];
+
+export const ADMIN_METHODS = Object.keys(TABLE) as readonly AdminMethod[];
+
+/** An object with a function for each call that the controller answers. The caller says which types these have. */
+export function forControllerCalls<T extends Record<ControllerMethod, unknown>>(
+  make: (method: ControllerMethod) => (request: never, options: never) => Promise<unknown>,
+): T {
+  const methods = ADMIN_METHODS.filter((method): method is ControllerMethod => TABLE[method].by === 'controller');
+  return Object.fromEntries(methods.map((method) => [method, make(method)])) as unknown as T;
+}

@@ -1,0 +1,26 @@
+/** The words in which the tables of needs.ts and admin-calls.ts say what a call needs. */
+import type { TopicsImage } from '../image.js';
+import { CLUSTER_NAME } from '../acls/authorizer.js';
+import type { Access, ResourceType } from '../acls/authorizer.js';
+
+export type Operation = Access['operation'];
+/** Of a message: all that must be allowed. `topics` are those of the cluster, for messages that name them by id. */
+export type Needs = (message: never, topics: TopicsImage) => readonly Access[];
+
+export const cluster = (operation: Operation): Access[] => [
+  { operation, resourceType: 'CLUSTER', resourceName: CLUSTER_NAME },
+];
+export const each = (operation: Operation, resourceType: ResourceType, names: Iterable<string>): Access[] =>
+  [...new Set(names)].map((resourceName) => ({ operation, resourceType, resourceName }));
+export const topics = (operation: Operation, of: Iterable<{ readonly topic: string }>): Access[] =>
+  each(
+    operation,
+    'TOPIC',
+    Array.from(of, ({ topic }) => topic),
+  );
+export const group = (operation: Operation, id: string): Access[] => each(operation, 'GROUP', [id]);
+export const nothing: Needs = () => [];
+export const on =
+  (operation: Operation): Needs =>
+  () =>
+    cluster(operation);

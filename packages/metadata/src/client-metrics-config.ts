@@ -1,0 +1,94 @@
+/**
+ * What operators want of clients' metrics: subscriptions as the metadata log has them, with the keys of Kafka's resource
+ * `client-metrics` (KIP-714), and what they come to for one client. Pure.
+ */
+import { custom, defineConfig, integer, key, list, string } from '@barnabas/common/config';
+import type { ConfigsImage } from './image.js';
+
+/** What a subscription may choose clients by. */
+export interface ClientTraits {
+  readonly client_instance_id: string;
+  readonly client_id: string;
+  readonly client_software_name: string;
+  readonly client_software_version: string;
+  readonly client_source_address: string;
+}
+type Trait = keyof ClientTraits;
+
+const TRAITS: readonly Trait[] = [
+  'client_id',
+  'client_instance_id',
+  'client_software_name',
+  'client_software_version',
+  'client_source_address',
+];
+/** The name of all metrics. */
+export const ALL_METRICS = '*';
+/** Names in Kafka's subscriptions may have it; here metrics go without. */
+const KAFKA_PREFIX = 'org.apache.kafka.';
+
+const selector = custom({
+  name: 'LIST',
+  allowed: `TRAIT=PATTERN, where TRAIT is one of ${TRAITS.join(', ')} and PATTERN a regular expression of the whole value`,
+  read(text) {
+    const { trait, pattern } = partsOf(text);
+    if (!TRAITS.includes(trait)) return undefined;
+    ''.search(pattern);
+    return text;
+  },
+  write: (text) => text,
+});
+
+export const clientMetricsConfig = defineConfig({
+  metrics: key(list(string({ pattern: /^(\*|[\w.-]{1,200})$/, allowed: 'the beginning of a metric’s name, or *' })), {
+    default: [],
+    doc: 'Metrics that are wanted, by the beginnings of their names with commas between; * for all.',
+  }),
+  'interval.ms': key(integer({ min: 100, max: 3_600_000 }), {
+    default: 300_000,
+    doc: 'Milliseconds between two pushes of a client.',
+  }),
+  match: key(list(selector), {
+    default: [],
+    doc: 'Which clients are meant, as client_id=PATTERN with commas between; all must match. Empty: every client.',
+  }),
+});
+
+export interface Wanted {
+  readonly intervalMs: number;
+  /** Beginnings of names. */
+  readonly metrics: readonly string[];
+}
+
+/**
+ * What all subscriptions that match a client come to: every metric that one of them asks for, at the shortest of their
+ * intervals.
+ */
+export function wantedOf(subscriptions: ConfigsImage['clientMetrics'], client: ClientTraits): Wanted | undefined {
+  const metrics = new Set<string>();
+  let intervalMs = Infinity;
+  for (const [, entries] of subscriptions) {
+    const values = clientMetricsConfig.parsePartial(Object.fromEntries(entries));
+    const { metrics: names = [], match = [], 'interval.ms': interval = 300_000 } = values;
+    if (names.length === 0 || !match.every((one) => matches(one, client))) continue;
+    for (const name of names) metrics.add(name.replace(KAFKA_PREFIX, ''));
+    intervalMs = Math.min(intervalMs, interval);
+  }
+  return metrics.size === 0
+    ? undefined
+    : { intervalMs, metrics: metrics.has(ALL_METRICS) ? [ALL_METRICS] : [...metrics].sort() };
+}
+
+export function isWanted({ metrics }: Wanted, name: string): boolean {
+  return metrics.some((prefix) => prefix === ALL_METRICS || name.startsWith(prefix));
+}
+
+function matches(text: string, client: ClientTraits): boolean {
+  const { trait, pattern } = partsOf(text);
+  return new RegExp(`^(?:${pattern})$`).test(client[trait]);
+}
+
+function partsOf(text: string): { readonly trait: Trait; readonly pattern: string } {
+  const at = text.indexOf('=');
+  return { trait: text.slice(0, at).trim() as Trait, pattern: text.slice(at + 1).trim() };
+}

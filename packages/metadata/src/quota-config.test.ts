@@ -1,0 +1,57 @@
+/** Whose quotas there are: their paths, what is refused, and how they are found. */
+import { quotaPath } from '@barnabas/protocol';
+import type { QuotaEntity, v1 } from '@barnabas/protocol';
+import { emptyImage, ConfigsImage } from './image.js';
+import { checkQuotaKey, describeClientQuotas, parseQuotaPath } from './quota-config.js';
+
+test.each<[QuotaEntity, string]>([
+  [{ user: 'ann' }, 'users/ann'],
+  [{ user: null }, 'users/<default>'],
+  [{ user: 'a/b', clientId: '<default>' }, 'users/a%2Fb/clients/%3Cdefault%3E'],
+  [{ clientId: null }, 'clients/<default>'],
+  [{ ip: '10.0.0.1' }, 'ips/10.0.0.1'],
+  [{ ip: '::1' }, 'ips/%3A%3A1'],
+])('%j is %s', (entity, path) => {
+  expect(quotaPath(entity)).toBe(path);
+  expect(parseQuotaPath(path)).toEqual(entity);
+});
+
+test.each([
+  '',
+  'users',
+  'users/',
+  'clients/a/users/b',
+  'users/a b',
+  'users/%',
+  'ips/localhost',
+  'ips/0%3A%3A1',
+  'ips/a/clients/b',
+])('%j is no quota path', (path) =>
+  expect(() => parseQuotaPath(path)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' })),
+);
+
+test('connections are counted by address, everything else by user and client', () => {
+  checkQuotaKey({ ip: null }, 'connection_creation_rate');
+  expect(() => checkQuotaKey({ ip: null }, 'producer_byte_rate')).toThrow('addresses have no quota producer_byte_rate');
+  expect(() => checkQuotaKey({ user: 'ann' }, 'connection_creation_rate')).toThrow('users and clients have no quota');
+});
+
+test('quotas are found by the parts of their entity', () => {
+  const set = ['users/ann', 'users/ann/clients/web', 'users/<default>', 'clients/web'].reduce(
+    (all, path) => all.set(path, new Map([['producer_byte_rate', '5']])),
+    ConfigsImage.empty.quotas,
+  );
+  const image = { ...emptyImage, configs: ConfigsImage.empty.with('quota', set) };
+  const find = (filters: v1.ClientQuotaFilter[], strict = false) =>
+    describeClientQuotas(image, { filters, strict }).quotas.map(({ entity }) =>
+      entity.map(({ name }) => name).join('+'),
+    );
+  const user = (match?: v1.ClientQuotaFilter['match']) => ({ entityType: 'user', match });
+  expect(find([]).sort()).toEqual(['', 'ann', 'ann+web', 'web']);
+  expect(find([user({ $case: 'name', name: 'ann' })]).sort()).toEqual(['ann', 'ann+web']);
+  expect(find([user({ $case: 'name', name: 'ann' })], true)).toEqual(['ann']);
+  expect(find([user({ $case: 'default', default: true })])).toEqual(['']);
+  expect(find([user(), { entityType: 'client-id', match: undefined }])).toEqual(['ann+web']);
+  expect(() => find([user(), user()])).toThrow('twice');
+  expect(() => find([{ entityType: 'group', match: undefined }])).toThrow('none of user');
+});

@@ -1,0 +1,133 @@
+/** The quotas of callers as the metadata log has them: whose they are, their keys, and how they are described. */
+import { defineConfig, double, key, long } from '@barnabas/common/config';
+import type { ConfigOf } from '@barnabas/common/config';
+import { BarnabasError, QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
+import type { QuotaEntity, v1 } from '@barnabas/protocol';
+import { isIP } from 'node:net';
+import type { MetadataImage } from './image.js';
+
+/** The greatest rate; also what a quota is that is not set. */
+const RATE_MAX = Number.MAX_SAFE_INTEGER;
+
+/** Of callers, whatever they come from. */
+export const callerQuotas = {
+  producer_byte_rate: key(long({ min: 1 }), {
+    default: RATE_MAX,
+    doc: 'Bytes a second that the caller may write to each node.',
+  }),
+  consumer_byte_rate: key(long({ min: 1 }), {
+    default: RATE_MAX,
+    doc: 'Bytes a second that the caller may read from each node.',
+  }),
+  request_percentage: key(double({ min: 0.01 }), {
+    default: RATE_MAX,
+    doc: 'The share of a CPU, in per cent, that each node may spend on the caller’s requests.',
+  }),
+  controller_mutation_rate: key(double({ min: 0.01 }), {
+    default: RATE_MAX,
+    doc: 'Partitions a second that the caller may create and delete through each node.',
+  }),
+};
+
+export const quotaConfig = defineConfig({
+  ...callerQuotas,
+  connection_creation_rate: key(long({ min: 1 }), {
+    default: RATE_MAX,
+    doc: 'Connections a second that each node takes from the address.',
+  }),
+});
+
+export type QuotaKey = keyof ConfigOf<typeof quotaConfig>;
+
+/** Throws INVALID_CONFIG for a key that says nothing about the entity: connections have an address before a user. */
+export function checkQuotaKey(entity: QuotaEntity, key: string): void {
+  if ((key === 'connection_creation_rate') === (entity.ip !== undefined)) return;
+  const has = entity.ip === undefined ? 'users and clients have no quota' : 'addresses have no quota';
+  throw new BarnabasError('INVALID_CONFIG', `${has} ${key}`, { key });
+}
+
+const MAX_PATH_LENGTH = 2_048;
+const PATH = /^(?:users\/([^/]+)(?:\/clients\/([^/]+))?|clients\/([^/]+)|ips\/([^/]+))$/;
+
+/** Throws INVALID_REQUEST for what is no path of an entity, or not its one spelling. */
+export function parseQuotaPath(path: string): QuotaEntity {
+  const [, user, clientOfUser, client, ip] = PATH.exec(path) ?? [];
+  const entity = {
+    ...(user !== undefined && { user: decoded(user) }),
+    ...((clientOfUser ?? client) !== undefined && { clientId: decoded(clientOfUser ?? client ?? '') }),
+    ...(ip !== undefined && { ip: decoded(ip) }),
+  };
+  if (quotaPath(entity) !== path || path.length > MAX_PATH_LENGTH) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `${JSON.stringify(path)} is not whose quota it is: give users/NAME, clients/ID, users/NAME/clients/ID or ips/ADDRESS, names percent-encoded, or ${QUOTA_DEFAULT} in the place of a name`,
+    );
+  }
+  if (typeof entity.ip === 'string' && !isAddress(entity.ip)) {
+    throw new BarnabasError('INVALID_REQUEST', `${JSON.stringify(entity.ip)} is no IP address`);
+  }
+  return entity;
+}
+
+function decoded(name: string): string | null {
+  if (name === QUOTA_DEFAULT) return null;
+  try {
+    return decodeURIComponent(name);
+  } catch {
+    return '';
+  }
+}
+
+/** IPv4, or IPv6 in the form in which systems write it, so that it equals a caller's. */
+function isAddress(text: string): boolean {
+  const version = isIP(text);
+  return version === 4 || (version === 6 && new URL(`http://[${text}]/`).hostname === `[${text}]`);
+}
+
+const TYPES = { user: 'user', 'client-id': 'clientId', ip: 'ip' } as const;
+
+/** AdminService/DescribeClientQuotas, from what the metadata log says. */
+export function describeClientQuotas(
+  { configs }: Pick<MetadataImage, 'configs'>,
+  request: v1.DescribeClientQuotasRequest,
+): v1.DescribeClientQuotasResponse {
+  const isWanted = filterOf(request);
+  const quotas: v1.ClientQuota[] = [];
+  for (const [path, entries] of configs.quotas) {
+    const entity = parseQuotaPath(path);
+    if (!isWanted(entity)) continue;
+    const values = Object.fromEntries([...entries].map(([key, value]) => [key, Number(value)]));
+    quotas.push({ entity: toEntityParts(entity), values });
+  }
+  return { quotas };
+}
+
+function toEntityParts(entity: QuotaEntity): v1.ClientQuotaEntityPart[] {
+  return Object.entries(TYPES).flatMap(([entityType, part]) => {
+    const name = entity[part];
+    if (name === undefined) return [];
+    return [name === null ? { entityType } : { entityType, name }];
+  });
+}
+
+/** Whether a quota's entity is among those asked for. Throws INVALID_REQUEST for a request that makes no sense. */
+function filterOf({ filters, strict }: v1.DescribeClientQuotasRequest): (entity: QuotaEntity) => boolean {
+  const wanted = new Map<keyof QuotaEntity, v1.ClientQuotaFilter['match']>();
+  for (const { entityType, match } of filters) {
+    const part = Object.hasOwn(TYPES, entityType) ? TYPES[entityType as keyof typeof TYPES] : undefined;
+    if (part === undefined || wanted.has(part)) {
+      const why = part === undefined ? 'is none of user, client-id and ip' : 'is filtered for twice';
+      throw new BarnabasError('INVALID_REQUEST', `entity type ${JSON.stringify(entityType)} ${why}`);
+    }
+    wanted.set(part, match);
+  }
+  return (entity) => {
+    const parts = Object.values(TYPES).filter((part) => entity[part] !== undefined);
+    if (strict && parts.length !== wanted.size) return false;
+    return [...wanted].every(([part, match]) => {
+      const name = entity[part];
+      if (match === undefined) return name !== undefined;
+      return match.$case === 'name' ? name === match.name : name === null;
+    });
+  };
+}

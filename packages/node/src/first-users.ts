@@ -1,0 +1,82 @@
+/**
+ * Users that a new cluster begins with (KIP-900): `storage format --add-scram` leaves their credentials in the data
+ * directory of a controller, and the first one that leads writes them to the metadata log. They hold no password.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { FirstUser } from '@barnabas/controller';
+import { formatScramCredential, isScramMechanism, makeScramCredential, parseScramCredential } from '@barnabas/rpc';
+import type { ScramMechanism } from '@barnabas/rpc';
+import { CliError, UsageError } from '@barnabas/common/exit';
+
+const fileIn = (dataDir: string) => path.join(dataDir, 'meta', 'first-users.json');
+
+/** A user as an argument names it; without a password that is asked for. */
+export interface NamedUser {
+  readonly name: string;
+  readonly mechanism: ScramMechanism;
+  readonly password: string | undefined;
+  readonly iterations: number | undefined;
+}
+
+const EXAMPLE = "'SCRAM-SHA-512=[name=admin]'";
+/** Quotes let a password have commas. */
+const PART = /^([\w-]+)=(?:"([^"]*)"|([^,"]*))(?:,|$)/;
+
+/** `SCRAM-SHA-512=[name=ann,password=secret,iterations=8192]`, as kafka-storage takes it. */
+export function parseFirstUser(text: string): NamedUser {
+  const [, mechanism = '', list = ''] = /^([^=]+)=\[(.*)\]$/.exec(text) ?? [];
+  if (!isScramMechanism(mechanism)) throw new UsageError(`--add-scram takes ${EXAMPLE}, or SCRAM-SHA-256`);
+  const parts = new Map<string, string>();
+  for (let rest = list; rest !== ''; ) {
+    const match = PART.exec(rest);
+    const [whole = '', key = ''] = match ?? [];
+    if (match === null || parts.has(key))
+      throw new UsageError(`--add-scram takes ${EXAMPLE}, not ${JSON.stringify(rest)} in it`);
+    parts.set(key, match[2] ?? match[3] ?? '');
+    rest = rest.slice(whole.length);
+  }
+  const { name = '', password, iterations, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw new UsageError(`--add-scram takes name, password and iterations, not ${unknown}`);
+  if (name === '') throw new UsageError(`--add-scram needs the name of a user: ${EXAMPLE}`);
+  if (password === '') throw new UsageError(`the password of ${name} is empty`);
+  const count = iterations === undefined ? undefined : Number(iterations);
+  if (count !== undefined && !(Number.isInteger(count) && count >= 4096 && count <= 16_384))
+    throw new UsageError(`a password is hashed 4096 to 16384 times, not ${iterations}`);
+  return { name, mechanism, password, iterations: count };
+}
+
+export async function toFirstUser({ name, mechanism, iterations }: NamedUser, password: string): Promise<FirstUser> {
+  const credential = await makeScramCredential(mechanism, password, iterations === undefined ? {} : { iterations });
+  return { name, mechanism, credential: formatScramCredential(credential) };
+}
+
+export function writeFirstUsers(dataDir: string, users: readonly FirstUser[]): void {
+  if (users.length === 0) return;
+  writeFileSync(fileIn(dataDir), `${JSON.stringify(users, undefined, 2)}\n`, { mode: 0o600, flush: true });
+}
+
+/** Nothing where none were given. */
+export function readFirstUsers(dataDir: string): readonly FirstUser[] {
+  const file = fileIn(dataDir);
+  try {
+    const users: unknown = JSON.parse(readFileSync(file, 'utf8'));
+    if (Array.isArray(users) && users.every(isFirstUser)) return users;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  throw new CliError(`${file} is damaged: remove it, and format the directory of a new cluster again`);
+}
+
+function isFirstUser(value: unknown): value is FirstUser {
+  const { name, mechanism, credential } = (value ?? {}) as Partial<Record<string, unknown>>;
+  return (
+    typeof name === 'string' &&
+    typeof mechanism === 'string' &&
+    isScramMechanism(mechanism) &&
+    typeof credential === 'string' &&
+    parseScramCredential(mechanism, credential) !== undefined
+  );
+}

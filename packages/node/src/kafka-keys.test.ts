@@ -1,0 +1,23 @@
+/** Whatever stands in a server.properties, it works or is refused with what to do about it. */
+import { unknownKey } from '@barnabas/common/config';
+import { KAFKA_BROKER_KEYS } from './test-kit/kafka-broker-keys.js';
+import { KNOWN_KEYS } from './node-config.js';
+
+const answerTo = (key: string) => unknownKey(key, KNOWN_KEYS).allowed;
+
+test('no key of Kafka is taken for a slip of the pen', () => {
+  const missing = KAFKA_BROKER_KEYS.filter((key) => !KNOWN_KEYS.has(key));
+  expect(missing.length).toBeGreaterThan(100);
+  expect(missing.filter((key) => answerTo(key).startsWith('the nearest known key'))).toEqual([]);
+});
+
+test('the key that an answer names exists', () => {
+  const named = KAFKA_BROKER_KEYS.flatMap((key) => /^it is ([a-z.]+) /.exec(answerTo(key))?.[1] ?? []);
+  expect(named.length).toBeGreaterThan(5);
+  expect(named.filter((key) => !KNOWN_KEYS.has(key))).toEqual([]);
+});
+
+test('what is none of Kafka’s keys is one that was mistyped', () => {
+  expect(answerTo('group.consumer.session.timeout')).toContain('group.consumer.session.timeout.ms');
+  expect(answerTo('log.retention.msec')).toContain('log.retention.ms');
+});

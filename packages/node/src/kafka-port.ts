@@ -1,0 +1,164 @@
+/**
+ * The port for clients of Apache Kafka of a node with a gateway, a broker, or both (kafka.listener).
+ *
+ * A gateway's services answer them, since they serve all of the cluster. A broker without a gateway beside it gets one that
+ * opens no other port. What the broker of the process has itself it is asked for directly, and it registers the port, so that
+ * clients find it. A gateway without a broker joins its set, whose gateways clients take for brokers.
+ *
+ *   listen    before the broker registers   clients that connect wait
+ *   serve     once the roles serve
+ *   drain     other gateways take its clients
+ */
+import { hostname } from 'node:os';
+import { gatewayConfig } from '@barnabas/gateway';
+import type { Gateway, GatewayConfig, GatewaySet } from '@barnabas/gateway';
+import type { KafkaListener, knownGateways } from '@barnabas/kafka';
+import { KAFKA_ENDPOINT } from '@barnabas/metadata';
+import type { MetadataSource } from '@barnabas/metadata';
+import { accessOf, LocalServer } from '@barnabas/handlers';
+import type { PortAccess } from '@barnabas/handlers';
+import { toBarnabasError } from '@barnabas/protocol';
+import type { Environment, Role } from '@barnabas/rpc';
+import { gatewaySetName } from './gateway-set-name.js';
+import type { NodeConfig } from './node-config.js';
+import type { NodeSecurity } from './node-security.js';
+
+export interface KafkaPortParts {
+  readonly config: NodeConfig;
+  readonly environment: Environment;
+  readonly security: NodeSecurity;
+  /** For a broker alone: makes a gateway that opens no port. */
+  readonly innerGateway: (config: GatewayConfig) => Gateway;
+}
+
+interface Endpoint {
+  readonly name: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Loaded only by a node that has the port. */
+const kafkaCode = () => import('@barnabas/kafka');
+
+export class KafkaPort {
+  #listener: KafkaListener | undefined;
+  #access: PortAccess | undefined;
+  #inner: Gateway | undefined;
+  #set: GatewaySet | undefined;
+  readonly #localServers: LocalServer[] = [];
+  readonly #gateway: GatewayConfig;
+
+  private constructor(private readonly parts: KafkaPortParts) {
+    this.#gateway = gatewayOf(parts.config);
+  }
+
+  /** Undefined: the node has none. */
+  static of(parts: KafkaPortParts): KafkaPort | undefined {
+    const { gateway, broker } = parts.config;
+    if (gateway === undefined && broker === undefined) return undefined;
+    return gatewayOf(parts.config)['kafka.listener'] === null ? undefined : new KafkaPort(parts);
+  }
+
+  /** Rejects where the port cannot be had. One file may serve all nodes: where a gateway has the port, its broker does without. */
+  async listen(): Promise<void> {
+    const { config, environment, security } = this.parts;
+    const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
+    if (listener === null) return;
+    const { KafkaListener } = await kafkaCode();
+    const others = this.#others;
+    this.#access = { ...accessOf(security.callerAccess(others)), ...security.kafkaAccess(listener, others) };
+    const kafka = new KafkaListener({
+      listener,
+      environment,
+      advertised: advertised ?? undefined,
+      access: this.#access,
+      maxRequestBytes: this.#gateway['socket.request.max.bytes'],
+      sharePace: {
+        heartbeatIntervalMs: this.#gateway['group.share.heartbeat.interval.ms'],
+        sessionTimeoutMs: this.#gateway['group.share.session.timeout.ms'],
+      },
+    });
+    try {
+      await kafka.listen();
+      this.#listener = kafka;
+    } catch (error) {
+      if (config.gateway !== undefined) throw error;
+      environment.logger.warn('The broker serves no clients of Apache Kafka', {
+        action: 'give it a kafka.listener of its own, if it is to',
+        error: toBarnabasError(error),
+      });
+    }
+  }
+
+  /** What the broker registers; after `listen`. */
+  get endpoints(): readonly Endpoint[] {
+    const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
+    if (listener === null || this.#listener === undefined) return [];
+    const here = { host: isEverywhere(listener.host) ? hostname() : listener.host, port: this.#listener.port };
+    return [{ name: KAFKA_ENDPOINT, ...(advertised ?? here) }];
+  }
+
+  /** The roles of the process serve; `source`: the metadata that they follow. */
+  async serve(roles: { readonly gateway?: Gateway; readonly broker?: Role }, source: MetadataSource): Promise<void> {
+    if (this.#listener === undefined) return;
+    const { config, environment, security, innerGateway } = this.parts;
+    const { knownMetadata } = await kafkaCode();
+    const { broker } = roles;
+    let { gateway } = roles;
+    if (gateway === undefined) {
+      gateway = this.#inner = innerGateway(this.#gateway);
+      await gateway.start({ host: '', port: 0 });
+    }
+    const callers = security.callerAccess(this.#others);
+    const own = broker && { id: config.nodeId, rack: config.broker?.['broker.rack'] ?? '' };
+    const localServer = new LocalServer(callers, gateway.services, environment);
+    const ownServer = broker && new LocalServer(callers, broker.services, environment, { givesMessages: true });
+    this.#localServers.push(localServer, ...(ownServer === undefined ? [] : [ownServer]));
+    const gateways = broker === undefined ? await this.#join(gateway) : undefined;
+    this.#listener.serve({ localServer, ownServer, metadata: { ...knownMetadata(source, own), gateways } });
+  }
+
+  /** The node is to stop soon. */
+  drain(): void {
+    void this.#set?.leave();
+  }
+
+  /** After `serve`: rejects with a fault of the gateway that opens no port. Never resolves. */
+  get failed(): Promise<never> {
+    return this.#inner?.failed ?? new Promise(() => undefined);
+  }
+
+  async close(graceMs: number): Promise<void> {
+    if (graceMs > 0) await this.#set?.leave();
+    this.#set?.close();
+    this.#listener?.close();
+    for (const localServer of this.#localServers) localServer.close();
+    await this.#inner?.stop(graceMs);
+  }
+
+  /** Undefined: the gateway stays alone. */
+  async #join(gateway: Gateway): Promise<ReturnType<typeof knownGateways> | undefined> {
+    const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
+    const [[endpoint], access] = [this.endpoints, this.#access];
+    if (listener === null || endpoint === undefined || access === undefined) return undefined;
+    const address = { host: endpoint.host, port: endpoint.port };
+    const host = advertised === null && isEverywhere(listener.host) ? undefined : address.host;
+    const given = this.#gateway['kafka.gateway.set'];
+    const name = gatewaySetName({ given, listenerName: listener.name, host, machine: hostname(), access });
+    if (name === undefined) return undefined;
+    const set = gateway.setOf({ set: name, address });
+    this.#set = set;
+    await set.join();
+    return (await kafkaCode()).knownGateways(address, () => set.alive);
+  }
+
+  /** Listeners whose logins hold here too. */
+  get #others() {
+    const { gateway, broker } = this.parts.config;
+    return gateway?.['gateway.listeners'] ?? broker?.listeners ?? [];
+  }
+}
+
+const isEverywhere = (host: string): boolean => host === '0.0.0.0' || host === '::';
+
+const gatewayOf = ({ gateway, given }: NodeConfig): GatewayConfig => gateway ?? gatewayConfig.resolve(given);

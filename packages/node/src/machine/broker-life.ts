@@ -1,0 +1,105 @@
+/** A broker that shares its machine with others, from its side: it does what the node that started it orders (messages.ts). */
+import { mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { deferred } from '@barnabas/common';
+import { PrometheusMetrics, createPinoLogger } from '@barnabas/common/node';
+import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';
+import { NodeLogLevel } from '../log-level.js';
+import { lockWhenFree } from '../process-lock.js';
+import type { ProcessLock } from '../process-lock.js';
+import { endOnUnhandledErrors, serveUntil } from '../serve-until.js';
+import { startNode } from '../start-node.js';
+import { fromPlainLayer } from './messages.js';
+import type { BrokerNews, BrokerOrder } from './messages.js';
+
+/** For a signal that did not come through the node. */
+const GRACE_MS = 30_000;
+/** The node was killed, and perhaps a controller with it, for which the broker would wait in vain. */
+const GRACE_OF_ORPHANS_MS = 2_000;
+/** Everything is closed when the broker is done. Should something still hold the process, it ends all the same. */
+const LINGER_MS = 2_000;
+
+type StartOrder = BrokerOrder & { readonly order: 'start' };
+
+export function liveAsBroker(): void {
+  const stopRequested = deferred<number>();
+  let metrics: PrometheusMetrics | undefined;
+  process.on('message', (message) => {
+    const order = message as BrokerOrder;
+    if (order.order === 'stop') stopRequested.resolve(order.graceMs);
+    else if (order.order === 'answer') void tell({ news: 'answer', request: order.request });
+    else if (order.order === 'metrics') {
+      const { request } = order;
+      void metrics?.expose().then((page) => tell({ news: 'metrics', request, page }));
+    } else {
+      metrics = new PrometheusMetrics({ processMetrics: true, labels: { node_id: String(order.nodeId) } });
+      void live(order, metrics, stopRequested.promise).then(end);
+    }
+  });
+  process.on('disconnect', () => stopRequested.resolve(GRACE_OF_ORPHANS_MS));
+  for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => stopRequested.resolve(GRACE_MS));
+}
+
+async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested: Promise<number>): Promise<number> {
+  const { nodeId, dataDir, layers } = order;
+  process.title = `barnabas broker ${nodeId}`;
+  const logLevel = new NodeLogLevel(order.logLevel);
+  const logger = createPinoLogger({ level: () => logLevel.now });
+  endOnUnhandledErrors(logger);
+  const stopped = new AbortController();
+  void stopRequested.then(() => stopped.abort());
+  let lock: ProcessLock | undefined;
+  try {
+    lock = await lockBroker(dataDir, nodeId);
+    const node = await startNode({
+      roles: ['broker'],
+      isOneOfSeveral: true,
+      dataDir,
+      layers: layers.map(fromPlainLayer),
+      logger,
+      logLevel,
+      metrics,
+      signal: stopped.signal,
+    });
+    const address = node.addresses.get('broker');
+    if (address !== undefined) await tell({ news: 'serves', address });
+    void node.ready.then(() => tell({ news: 'ready' }));
+    return await serveUntil(node, { stopRequested, graceMs: GRACE_MS, logger });
+  } catch (error) {
+    if (stopped.signal.aborted) return EXIT_OK;
+    const message = error instanceof Error ? error.message : String(error);
+    await tell({ news: 'failed', message, code: codeOf(error) });
+    return EXIT_FAILED;
+  } finally {
+    lock?.release();
+  }
+}
+
+/** Where the node was killed and started again at once, its earlier brokers may still be stopping. */
+function lockBroker(dataDir: string, nodeId: number): Promise<ProcessLock> {
+  const directory = path.join(dataDir, 'meta', `broker-${nodeId}`);
+  mkdirSync(directory, { recursive: true });
+  return lockWhenFree(directory, 2 * GRACE_OF_ORPHANS_MS);
+}
+
+/** Resolves when the message is on its way, or nobody is there to read it. */
+function tell(news: BrokerNews): Promise<void> {
+  return new Promise((resolve) => {
+    if (process.connected) process.send?.(news, undefined, undefined, () => resolve());
+    else resolve();
+  });
+}
+
+function end(exitCode: number): void {
+  process.exitCode = exitCode;
+  if (process.connected) process.disconnect();
+  setTimeout(() => process.exit(), LINGER_MS).unref();
+}
+
+/** The name from the error table, or a system code such as EADDRINUSE. */
+function codeOf(error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  if (error.name === 'ConfigError') return 'INVALID_CONFIG';
+  const { errorName, code } = error as { errorName?: unknown; code?: unknown };
+  return [errorName, code].find((name) => typeof name === 'string');
+}

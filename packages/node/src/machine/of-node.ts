@@ -1,0 +1,75 @@
+/** Which brokers a node starts as processes of their own, and with what: from its configuration. */
+import { readdirSync } from 'node:fs';
+import os from 'node:os';
+import { brokerConfig, logDirectories } from '@barnabas/broker';
+import type { Assignments, ConfigLayer } from '@barnabas/common/config';
+import type { LogLevel } from '@barnabas/common/node';
+import { gatewayConfig } from '@barnabas/gateway';
+import type { Environment } from '@barnabas/rpc';
+import type { NodeConfig } from '../node-config.js';
+import { startBrokerProcess } from './broker-process.js';
+import { MachineBrokers } from './brokers.js';
+import { toPlainLayer } from './messages.js';
+import { brokersLeftOut, highestNumber, planBrokers } from './plan.js';
+import type { KafkaConfig } from './plan.js';
+
+export interface MachineOptions {
+  readonly config: NodeConfig;
+  /** What the configuration was read from. */
+  readonly layers: readonly ConfigLayer[];
+  readonly dataDir: string;
+  readonly logLevel: LogLevel;
+  readonly environment: Environment;
+}
+
+/** Undefined for a node that runs its broker itself, or has none. */
+export function brokersOfMachine(options: MachineOptions): MachineBrokers | undefined {
+  const { config, layers, dataDir, logLevel, environment } = options;
+  const { broker, node } = config;
+  const wanted = node['barnabas.brokers.per.machine'];
+  if (broker === undefined) return undefined;
+  const folders = logDirectories(broker).flatMap(foldersIn);
+  // A machine that has fewer processors now still has the logs of all its brokers.
+  const count = wanted === 'auto' ? Math.max(os.availableParallelism(), highestNumber(folders)) : wanted;
+  for (const id of brokersLeftOut(broker, count, folders)) {
+    const action = `raise barnabas.brokers.per.machine, or run "barnabas brokers decommission ${id}" and delete its folder`;
+    environment.logger.warn('A broker has logs on this machine and is not started', { action, nodeId: id });
+  }
+  if (count === 1) return undefined;
+  const brokers = planBrokers(broker, count, kafkaOf(config.given));
+  const voters = brokerConfig.format('controller.quorum.voters', broker['controller.quorum.voters']);
+  const shared = {
+    'cluster.id': config.clusterId,
+    'barnabas.brokers.per.machine': '1',
+    // Of a controller in this process: nobody else was told.
+    ...(voters !== null && { 'controller.quorum.voters': voters }),
+  };
+  return new MachineBrokers({
+    brokers,
+    environment,
+    startProcess: ({ id, values }) => {
+      const own: ConfigLayer = { source: 'flag', values: { ...shared, ...values } };
+      const plain = [...layers, own].map(toPlainLayer);
+      return startBrokerProcess({ order: 'start', nodeId: id, dataDir, layers: plain, logLevel }, count);
+    },
+  });
+}
+
+function kafkaOf(given: Assignments): KafkaConfig {
+  const [listener, advertised] = [given.get('kafka.listener'), given.get('kafka.advertised.listener')];
+  return {
+    'kafka.listener': listener ? gatewayConfig.parseValue('kafka.listener', listener.value) : null,
+    'kafka.advertised.listener': advertised
+      ? gatewayConfig.parseValue('kafka.advertised.listener', advertised.value)
+      : null,
+  };
+}
+
+function foldersIn(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory);
+  } catch {
+    // The first start, or a disk that the broker will report.
+    return [];
+  }
+}

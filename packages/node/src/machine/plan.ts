@@ -1,0 +1,131 @@
+/**
+ * The brokers of one machine (barnabas.brokers.per.machine), from the configuration of its first one. Pure.
+ *
+ * Broker K, from 1 on, differs from the first one in this:
+ *   node.id               + 1000 × (K − 1): nodes of other machines keep to ids below 1000
+ *   listeners             the next free ports: 7700 is followed by 7701, and 7700,7701 by 7702,7703
+ *   kafka.listener        the same
+ *   …advertised.listener… ports that are as much higher as those of the listeners of the same names
+ *   log.dir, log.dirs     the folder broker-K in each
+ * So a machine keeps the ids, ports and logs that it has when it gets more brokers.
+ */
+import path from 'node:path';
+import { brokerConfig, logDirectories } from '@barnabas/broker';
+import type { BrokerConfig } from '@barnabas/broker';
+import { formatAddress } from '@barnabas/common/config';
+import type { Address, Listener } from '@barnabas/common/config';
+import { gatewayConfig } from '@barnabas/gateway';
+import type { GatewayConfig } from '@barnabas/gateway';
+import { CliError, EXIT_USAGE } from '@barnabas/common/exit';
+
+const ID_STEP = 1_000;
+const MAX_PORT = 65_535;
+const FOLDER = /^broker-(\d{1,9})$/;
+
+export interface MachineBroker {
+  readonly id: number;
+  /** Configuration keys that differ between the brokers of a machine. */
+  readonly values: Readonly<Record<string, string | null>>;
+}
+
+export type SharedConfig = Pick<
+  BrokerConfig,
+  'node.id' | 'listeners' | 'advertised.listeners' | 'log.dir' | 'log.dirs'
+>;
+export type KafkaConfig = Pick<GatewayConfig, 'kafka.listener' | 'kafka.advertised.listener'>;
+
+/** Among the names of listeners, which have no dots. */
+const KAFKA = 'kafka.listener';
+
+/** Throws a CliError where ids or ports would collide. */
+export function planBrokers(config: SharedConfig, count: number, kafka: KafkaConfig): readonly MachineBroker[] {
+  if (config['node.id'] >= ID_STEP) {
+    throw refusal(
+      `node.id must be below ${ID_STEP} on a machine with several brokers, not ${config['node.id']}: the further ones have ids from ${ID_STEP} on (${ID_STEP + 1} is the second one of node 1)`,
+    );
+  }
+  const ofKafka = kafka['kafka.listener'];
+  const all = [...config.listeners, ...(ofKafka ? [{ ...ofKafka, name: KAFKA }] : [])];
+  const steps = portSteps(all);
+  checkPorts(all, steps, count);
+  return Array.from({ length: count }, (_, index) => {
+    const moved = <T extends Address>(one: T, name: string): T => ({
+      ...one,
+      port: one.port === 0 ? 0 : one.port + index * (steps.get(name) ?? 1),
+    });
+    const listeners = (all: readonly Listener[] | null) => all?.map((one) => moved(one, one.name)) ?? null;
+    const ofClients = (key: keyof KafkaConfig) => {
+      const address = kafka[key];
+      return gatewayConfig.format(key, address && moved(address, KAFKA));
+    };
+    return {
+      id: idOf(config, index + 1),
+      values: {
+        'node.id': String(idOf(config, index + 1)),
+        listeners: brokerConfig.format('listeners', listeners(config.listeners) ?? []),
+        'advertised.listeners': brokerConfig.format('advertised.listeners', listeners(config['advertised.listeners'])),
+        'kafka.listener': ofClients('kafka.listener'),
+        'kafka.advertised.listener': ofClients('kafka.advertised.listener'),
+        ...logsOf(config, index + 1),
+      },
+    };
+  });
+}
+
+/** Ids of brokers that have logs on the machine and are not among the first `count`, by the names in its log directories. */
+export function brokersLeftOut(config: SharedConfig, count: number, names: readonly string[]): readonly number[] {
+  return [...new Set(names.map(numberOf))]
+    .filter((number) => number > count)
+    .sort((one, other) => one - other)
+    .map((number) => idOf(config, number));
+}
+
+/** Of the brokers that have logs on the machine; at least 1. */
+export function highestNumber(names: readonly string[]): number {
+  return Math.max(1, ...names.map(numberOf));
+}
+
+const numberOf = (name: string): number => Number(FOLDER.exec(name)?.[1] ?? 1);
+
+const idOf = (config: SharedConfig, number: number): number => config['node.id'] + ID_STEP * (number - 1);
+
+function logsOf(config: SharedConfig, number: number): Readonly<Record<string, string>> {
+  const own = (directory: string) => (number === 1 ? directory : path.join(directory, `broker-${number}`));
+  const directories = logDirectories(config).map(own);
+  return config['log.dirs'] === null ? { 'log.dir': directories.join() } : { 'log.dirs': directories.join() };
+}
+
+/** By listener: how far its port is from that of the next broker. Ports that follow each other move together. */
+function portSteps(listeners: readonly Listener[]): ReadonlyMap<string, number> {
+  const ports = new Set(listeners.map(({ port }) => port));
+  return new Map(
+    listeners.map(({ name, port }) => {
+      let [first, last] = [port, port];
+      while (ports.has(first - 1)) first--;
+      while (ports.has(last + 1)) last++;
+      return [name, last - first + 1];
+    }),
+  );
+}
+
+function checkPorts(listeners: readonly Listener[], steps: ReadonlyMap<string, number>, count: number): void {
+  const taken = new Map<string, string>();
+  for (let index = 0; index < count; index++) {
+    for (const { name, host, port } of listeners.filter((one) => one.port !== 0)) {
+      const own = port + index * (steps.get(name) ?? 1);
+      const other = taken.get(formatAddress({ host, port: own }));
+      if (other !== undefined && other !== name) {
+        throw refusal(
+          `${count} brokers have no room between the ports of listeners ${other} and ${name}, which would both be on ${own}: make them adjacent, or leave ${count} ports between them`,
+        );
+      }
+      if (own > MAX_PORT)
+        throw refusal(`${count} brokers need ports up to ${own} for listener ${name}: choose a lower one`);
+      taken.set(formatAddress({ host, port: own }), name);
+    }
+  }
+}
+
+function refusal(text: string): CliError {
+  return new CliError(text, EXIT_USAGE, 'INVALID_CONFIG');
+}

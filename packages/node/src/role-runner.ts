@@ -1,0 +1,256 @@
+/**
+ * Runs roles in one process: binds them, starts them in order, watches them, stops them in reverse.
+ *
+ * Every server is bound before any role starts, with health NOT_SERVING, so that a probe finds a
+ * node from its first moment and a role that calls another of this process finds it there.
+ *
+ * Invariants:
+ *   RR1  a role is reported as serving only between the end of its start and the beginning of its stop; the health of
+ *        its node, which bears no service's name, follows when the role is ready
+ *   RR2  whatever goes wrong on the way up, everything begun is stopped before the error is passed on
+ *   RR3  the first fault of any role is the node's fault
+ *
+ * A node that drains is not ready, and serves all the same, until it is told to stop.
+ */
+import { deferred, present } from '@barnabas/common';
+import type { Clock, Deferred, Logger } from '@barnabas/common';
+import { formatAddress } from '@barnabas/common/config';
+import type { Address, Listener } from '@barnabas/common/config';
+import { serve } from '@barnabas/rpc';
+import type { LocalNetwork, Role, RunningServer, ServeOptions, ServiceRegistration } from '@barnabas/rpc';
+import { CliError } from '@barnabas/common/exit';
+import type { RoleName } from './role-set.js';
+
+/** Where a role listens, and how. */
+export interface ListenerSetup extends Address {
+  readonly name?: string;
+  /** Which services it carries; all of the role's by default. */
+  readonly carries?: (service: ServiceRegistration) => boolean;
+  /** Puts access rules in front of a service. */
+  readonly guard?: (service: ServiceRegistration) => ServiceRegistration;
+  /** Served here beside the role's own. */
+  readonly services?: readonly ServiceRegistration[];
+  readonly options?: Pick<ServeOptions, 'tls' | 'identity' | 'connectionAge' | 'connectionGate' | 'limits'>;
+}
+
+interface BoundServer {
+  readonly server: RunningServer;
+  readonly services: readonly ServiceRegistration[];
+}
+
+/** A role that is not made yet. */
+export interface RoleSetup {
+  readonly name: RoleName;
+  /** One server each; the role is told of the first, and of all by their names. None where other processes serve it. */
+  readonly listen: readonly ListenerSetup[];
+  /** Where they do; undefined until they have begun. */
+  readonly elsewhere?: () => Address | undefined;
+  /** How a user chooses another port: a flag or a configuration key. */
+  readonly portSetting: string;
+  readonly create: () => Role | Promise<Role>;
+  /** Under which addresses co-located roles know this one, besides the one it is bound to. */
+  readonly aliases: readonly string[];
+}
+
+export interface RoleRunnerOptions {
+  readonly setups: readonly RoleSetup[];
+  readonly local: LocalNetwork;
+  readonly logger: Logger;
+  readonly clock: Clock;
+}
+
+interface BoundRole {
+  readonly role: Role;
+  readonly servers: readonly BoundServer[];
+  readonly address: () => Address;
+  readonly listeners: readonly Listener[];
+  readonly localAddresses: readonly string[];
+}
+
+const NOWHERE: Address = { host: '', port: 0 };
+
+export class RoleRunner {
+  readonly #options: RoleRunnerOptions;
+  readonly #roles: BoundRole[] = [];
+  readonly #serving = new Set<RoleName>();
+  readonly #failed: Deferred<never> = deferred<never>();
+  readonly #ready: Deferred<void> = deferred<void>();
+  #stopping: Promise<void> | undefined;
+  #isDraining = false;
+
+  constructor(options: RoleRunnerOptions) {
+    this.#options = options;
+    // Without this, a caller that does not wait for faults would end by an unhandled rejection.
+    this.#failed.promise.catch(() => {});
+  }
+
+  /** Rejects with the first fault of any role. Never resolves. */
+  get failed(): Promise<never> {
+    return this.#failed.promise;
+  }
+
+  /** Where each role listens. */
+  get addresses(): ReadonlyMap<RoleName, Address> {
+    return new Map(this.#roles.map(({ role, address }) => [role.name, address()]));
+  }
+
+  /**
+   * Binds every role, then starts each. Stops everything if one of them fails, a fault comes meanwhile,
+   * or `signal` is aborted: a role may wait for others for as long as it takes.
+   */
+  async start(signal?: AbortSignal): Promise<void> {
+    const aborted = abortion(signal);
+    try {
+      for (const setup of this.#options.setups) this.#roles.push(await this.#bind(setup));
+      for (const bound of this.#roles) {
+        const { role, address, listeners } = bound;
+        await Promise.race([role.start({ ...address(), listeners }), this.failed, aborted]);
+        this.#serves(bound);
+      }
+    } catch (error) {
+      await this.stop(0);
+      throw error;
+    }
+  }
+
+  /** The node is to stop soon: whoever looks at its health sends new clients elsewhere. It takes them until then. */
+  drain(): void {
+    this.#isDraining = true;
+    for (const bound of this.#roles) setNodeServing(bound, false);
+  }
+
+  /** Stops every role and server within `graceMs`, the last started first. Calling it again waits for the same stop. */
+  stop(graceMs: number): Promise<void> {
+    this.#stopping ??= this.#stopAll(graceMs);
+    return this.#stopping;
+  }
+
+  /** Resolves when every role is ready for the first time. */
+  get ready(): Promise<void> {
+    return this.#ready.promise;
+  }
+
+  /** Which roles are not ready yet, or no more; undefined while all do. */
+  get notReady(): string | undefined {
+    if (this.#stopping !== undefined || this.#isDraining) return 'stopping';
+    return this.#serving.size === this.#options.setups.length ? undefined : 'starting';
+  }
+
+  #serves(bound: BoundRole): void {
+    const { role } = bound;
+    setServicesServing(bound, true);
+    const isReady = (): void => {
+      if (this.#stopping !== undefined || this.#isDraining) return;
+      setNodeServing(bound, true);
+      this.#serving.add(role.name);
+      if (this.notReady === undefined) this.#ready.resolve();
+    };
+    if (role.ready === undefined) isReady();
+    else role.ready().then(isReady, (fault: unknown) => this.#onFault(fault));
+  }
+
+  async #bind(setup: RoleSetup): Promise<BoundRole> {
+    const role = await setup.create();
+    role.failed.catch((fault: unknown) => this.#onFault(fault));
+    const logger = this.#options.logger.child({ role: setup.name });
+    const onFault = (fault: Error) => this.#onFault(fault);
+    const servers: BoundServer[] = [];
+    const listeners: Listener[] = [];
+    for (const listen of setup.listen) {
+      try {
+        // A host that is left open means every interface; '::' takes IPv4 as well.
+        const host = listen.host === '' ? '::' : listen.host;
+        const own = role.services.filter(listen.carries ?? (() => true));
+        const services = [...own, ...(listen.services ?? [])].map(listen.guard ?? ((service) => service));
+        const server = await serve({
+          ...listen.options,
+          listen: { host, port: listen.port },
+          services,
+          logger,
+          onFault,
+        });
+        servers.push({ server, services });
+        listeners.push({ name: listen.name ?? '', host: listen.host, port: server.port });
+      } catch (error) {
+        await Promise.all([role.stop(0), ...servers.map(({ server }) => server.stop(0))]);
+        throw explainBind(error, setup, listen);
+      }
+    }
+    const { host, port } = setup.elsewhere === undefined ? present(listeners[0], 'an address to listen on') : NOWHERE;
+    const localAddresses = [...new Set([...listeners.map(formatAddress), ...setup.aliases])];
+    for (const address of localAddresses) this.#options.local.register(address, role.services, { logger, onFault });
+    return { role, servers, address: () => setup.elsewhere?.() ?? { host, port }, listeners, localAddresses };
+  }
+
+  #onFault(fault: unknown): void {
+    this.#failed.reject(fault instanceof Error ? fault : new Error(String(fault)));
+  }
+
+  async #stopAll(graceMs: number): Promise<void> {
+    const deadline = this.#options.clock.monotonic() + graceMs;
+    const left = () => Math.max(0, deadline - this.#options.clock.monotonic());
+    for (const bound of this.#roles.toReversed()) {
+      setNodeServing(bound, false);
+      setServicesServing(bound, false);
+      const stopServers = () =>
+        this.#attempt(
+          'A server could not be stopped in good order',
+          bound,
+          async () => void (await Promise.all(bound.servers.map(({ server }) => server.stop(left())))),
+        );
+      // Nobody comes to a gateway that has drained. Its clients are told to connect again first, so that their next calls go
+      // to another, in place of being refused here.
+      const early = this.#isDraining && bound.role.name === 'gateway' ? stopServers() : undefined;
+      await this.#attempt('A role could not be stopped in good order', bound, () => bound.role.stop(left()));
+      await (early ?? stopServers());
+      for (const address of bound.localAddresses) this.#options.local.unregister(address);
+    }
+  }
+
+  /** One role that fails to stop must not keep the others from it. */
+  async #attempt(message: string, { role }: BoundRole, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      this.#options.logger.error(message, { action: 'look at the log before this line', role: role.name, error });
+    }
+  }
+}
+
+/** Rejects when the signal is aborted. */
+function abortion(signal: AbortSignal | undefined): Promise<never> {
+  const aborted = new Promise<never>((_, reject) => {
+    const abort = () => reject(new CliError('the node was told to stop while it was starting'));
+    if (signal?.aborted === true) abort();
+    signal?.addEventListener('abort', abort, { once: true });
+  });
+  aborted.catch(() => {});
+  return aborted;
+}
+
+function setNodeServing({ servers }: BoundRole, isServing: boolean): void {
+  for (const { server } of servers) server.setServing('', isServing);
+}
+
+function setServicesServing({ servers }: BoundRole, isServing: boolean): void {
+  for (const { server, services } of servers) {
+    for (const { definition } of services) server.setServing(definition.fullName, isServing);
+  }
+}
+
+function explainBind(error: unknown, { name, portSetting }: RoleSetup, listen: Address): unknown {
+  const text = error instanceof Error ? error.message : String(error);
+  const place = formatAddress({ ...listen, host: listen.host === '' ? '0.0.0.0' : listen.host });
+  if (text.includes('EADDRINUSE')) {
+    return new CliError(`the ${name} cannot listen on ${place}: the port is taken; choose another with ${portSetting}`);
+  }
+  if (text.includes('EACCES')) {
+    return new CliError(`the ${name} may not listen on ${place}: choose a port above 1023 with ${portSetting}`);
+  }
+  if (text.includes('EADDRNOTAVAIL') || text.includes('ENOTFOUND')) {
+    return new CliError(
+      `the ${name} cannot listen on ${place}: this machine has no such address; choose one of its own`,
+    );
+  }
+  return error;
+}

@@ -1,0 +1,101 @@
+/**
+ * Which nodes `barnabas up` runs, where they listen and where they keep their data. Pure.
+ *
+ * From a base port P: gateway i at P+i-1 with HTTP at P+80+i-1, broker i at P+100+i-1, controller i
+ * at P+200+i-1, and HTTP of the first 20 brokers and controllers 80 above them: with P = 7600 the first of each has the
+ * port it also has alone.
+ */
+import path from 'node:path';
+import { UsageError } from '@barnabas/common/exit';
+import type { RoleName } from '../role-set.js';
+
+export interface ClusterShape {
+  readonly brokers: number;
+  readonly controllers: number;
+  readonly gateways: number;
+}
+
+export interface PlannedNode {
+  readonly role: RoleName;
+  /** From 1 in each role. */
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+  /** Undefined where other nodes of the plan need the port. */
+  readonly httpPort: number | undefined;
+  readonly dataDir: string;
+  readonly logFile: string;
+}
+
+export interface ClusterPlan {
+  readonly nodes: readonly PlannedNode[];
+  /** Kafka's form, for controller.quorum.voters. */
+  readonly voters: string;
+  /** Where clients begin: the gateways, or the brokers if there is none. */
+  readonly bootstrap: readonly string[];
+}
+
+export const HOST = '127.0.0.1';
+const OFFSETS: Readonly<Record<RoleName, number>> = { gateway: 0, broker: 100, controller: 200 };
+/** Ports of HTTP stand this much above those of their role. */
+const HTTP_OFFSET = 80;
+/** As many nodes of a role have a port for HTTP. */
+const MAX_HTTP = 20;
+const MAX_PORT = 65_535;
+
+/** How many ports a cluster of this shape needs. */
+export function portsNeeded({ brokers, controllers, gateways }: ClusterShape): number {
+  return 2 * (brokers + controllers + gateways);
+}
+
+/** `free`: ports to use instead of those from the base port, as many as portsNeeded says. */
+export function planCluster(
+  shape: ClusterShape,
+  dataDir: string,
+  ports: { readonly basePort: number } | { readonly free: readonly number[] },
+): ClusterPlan {
+  const nextFree = 'free' in ports ? ports.free.values() : undefined;
+  const basePort = 'basePort' in ports ? ports.basePort : 0;
+  if (nextFree === undefined) checkRanges(shape, basePort);
+  const port = (role: RoleName, id: number) => nextFree?.next().value ?? basePort + OFFSETS[role] + id - 1;
+  const httpPort = (role: RoleName, id: number) => {
+    if (nextFree !== undefined) return nextFree.next().value;
+    const wanted = basePort + OFFSETS[role] + HTTP_OFFSET + id - 1;
+    return id > MAX_HTTP || shape[`${role}s`] > HTTP_OFFSET || wanted > MAX_PORT ? undefined : wanted;
+  };
+  const node = (role: RoleName, id: number): PlannedNode => ({
+    role,
+    id,
+    host: HOST,
+    port: port(role, id),
+    httpPort: httpPort(role, id),
+    dataDir: path.join(dataDir, `${role}-${id}`),
+    logFile: path.join(dataDir, 'logs', `${role}-${id}.log`),
+  });
+  const many = (role: RoleName, count: number) => Array.from({ length: count }, (_, index) => node(role, index + 1));
+
+  const controllers = many('controller', shape.controllers);
+  const brokers = many('broker', shape.brokers);
+  const gateways = many('gateway', shape.gateways);
+  return {
+    nodes: [...controllers, ...brokers, ...gateways],
+    voters: controllers.map(({ id, host, port: at }) => `${id}@${host}:${at}`).join(','),
+    bootstrap: (gateways.length > 0 ? gateways : brokers).map(({ host, port: at }) => `${host}:${at}`),
+  };
+}
+
+function checkRanges({ brokers, controllers, gateways }: ClusterShape, basePort: number): void {
+  // Beyond these, the ports of one role would run into those of the next.
+  if (gateways > MAX_HTTP) {
+    throw new UsageError(`more than ${MAX_HTTP} gateways need --base-port 0`);
+  }
+  if (brokers > OFFSETS.controller - OFFSETS.broker) {
+    throw new UsageError(`more than ${OFFSETS.controller - OFFSETS.broker} brokers need --base-port 0`);
+  }
+  const highest = basePort + OFFSETS.controller + controllers - 1;
+  if (highest > MAX_PORT) {
+    throw new UsageError(
+      `--base-port must be at most ${MAX_PORT - OFFSETS.controller - controllers + 1}: ports up to ${highest} would be needed`,
+    );
+  }
+}

@@ -1,0 +1,107 @@
+/** Which quota counts for a caller, and how long it is held by one. */
+import type { QuotaEntity } from '@barnabas/protocol';
+import { quotaPath } from '@barnabas/protocol';
+import type { Caller } from '@barnabas/rpc';
+import { PersistentMap } from '@barnabas/metadata';
+import { findQuota, QuotaAccount, QuotaAccounts } from './accounts.js';
+
+/** Kafka's order, the most specific first; and who shares the account that it leads to. */
+const ORDER: readonly (readonly [QuotaEntity, account: string])[] = [
+  [{ user: 'ann', clientId: 'web' }, 'users/ann/clients/web'],
+  [{ user: 'ann', clientId: null }, 'users/ann/clients/web'],
+  [{ user: 'ann' }, 'users/ann'],
+  [{ user: null, clientId: 'web' }, 'users/ann/clients/web'],
+  [{ user: null, clientId: null }, 'users/ann/clients/web'],
+  [{ user: null }, 'users/ann'],
+  [{ clientId: 'web' }, 'clients/web'],
+  [{ clientId: null }, 'clients/web'],
+];
+
+const [TENANTS, NO_TENANTS] = [
+  PersistentMap.empty<string, ReadonlyMap<string, string>>().set(
+    'shop',
+    new Map([
+      ['users', 'ann;bob'],
+      ['producer_byte_rate', '10'],
+    ]),
+  ),
+  PersistentMap.empty<string, ReadonlyMap<string, string>>(),
+];
+
+function quotas(...set: readonly (readonly [QuotaEntity, Record<string, string>])[]) {
+  return set.reduce(
+    (all, [entity, values]) => all.set(quotaPath(entity) ?? '', new Map(Object.entries(values))),
+    PersistentMap.empty<string, ReadonlyMap<string, string>>(),
+  );
+}
+
+function caller(name: string, clientId: string): Caller {
+  return { principal: `User:${name}`, clientId, listener: '', address: '', gateway: undefined };
+}
+
+test.each(ORDER)('%j wins over all that come after it', (entity, account) => {
+  const from = ORDER.findIndex(([one]) => one === entity);
+  const set = quotas(
+    ...ORDER.slice(from).map(([one], index) => [one, { producer_byte_rate: String(index + 1) }] as const),
+  );
+  expect(findQuota(set, 'producer_byte_rate', 'ann', 'web')).toEqual({ path: quotaPath(entity), rate: 1, account });
+});
+
+test('each key is looked for by itself, and others have no quota', () => {
+  const set = quotas(
+    [{ user: 'ann' }, { consumer_byte_rate: '5' }],
+    [{ clientId: 'web' }, { producer_byte_rate: '7', request_percentage: '12.5' }],
+  );
+  expect(findQuota(set, 'consumer_byte_rate', 'ann', 'web')?.rate).toBe(5);
+  expect(findQuota(set, 'producer_byte_rate', 'ann', 'web')?.rate).toBe(7);
+  expect(findQuota(set, 'request_percentage', 'ann', 'web')?.rate).toBe(12.5);
+  expect(findQuota(set, 'consumer_byte_rate', 'bob', 'web')).toBeUndefined();
+});
+
+test('an account saves up a window, may be overdrawn, and is even again at its rate', () => {
+  const account = new QuotaAccount(100, 10, 0);
+  account.take(1_000, 0);
+  expect(account.waitMs(0)).toBe(0);
+  account.take(500, 0);
+  expect(account.waitMs(0)).toBe(5_000);
+  expect(account.waitMs(4_000)).toBe(1_000);
+  account.setRate(1_000, 4_000);
+  expect(account.waitMs(4_000)).toBe(100);
+  expect(account.isUntouched(13_000)).toBe(false);
+  expect(account.isUntouched(15_000)).toBe(true);
+});
+
+test('callers of a user share its quota, clients of a default have one each, and a change holds at once', () => {
+  const accounts = new QuotaAccounts('producer_byte_rate', 1);
+  const [web, app, bob] = [caller('ann', 'web'), caller('ann', 'app'), caller('bob', 'app')];
+  const byUser = { quotas: quotas([{ user: null }, { producer_byte_rate: '10' }]), tenants: NO_TENANTS };
+  accounts.of(web, byUser, 0)[0]?.account.take(20, 0);
+  expect(accounts.of(app, byUser, 0)[0]?.account.waitMs(0)).toBe(1_000);
+  expect(accounts.of(bob, byUser, 0)[0]?.account.waitMs(0)).toBe(0);
+  const raised = { ...byUser, quotas: quotas([{ user: null }, { producer_byte_rate: '100' }]) };
+  expect(accounts.of(web, raised, 0)[0]?.account.waitMs(0)).toBe(100);
+  expect(accounts.of(web, { quotas: quotas(), tenants: NO_TENANTS }, 0)).toEqual([]);
+});
+
+test('users of a tenant share its quota, beside what each of them has', () => {
+  const accounts = new QuotaAccounts('producer_byte_rate', 1);
+  const all = { quotas: quotas([{ user: 'ann' }, { producer_byte_rate: '100' }]), tenants: TENANTS };
+  const found = (name: string) => accounts.of(caller(name, ''), all, 0);
+  for (const { account } of found('ann')) account.take(30, 0);
+  expect(found('ann').map((one) => [one.found.path, one.account.waitMs(0)])).toEqual([
+    ['users/ann', 0],
+    ['tenants/shop', 2_000],
+  ]);
+  expect(found('bob').map((one) => [one.found.path, one.account.waitMs(0)])).toEqual([['tenants/shop', 2_000]]);
+  expect(found('carl')).toEqual([]);
+});
+
+test('accounts of clients that are gone are forgotten, and those that owe something are not', () => {
+  const accounts = new QuotaAccounts('producer_byte_rate', 1);
+  const all = { quotas: quotas([{ clientId: null }, { producer_byte_rate: '10' }]), tenants: NO_TENANTS };
+  const debtor = caller('ann', 'debtor');
+  accounts.of(debtor, all, 0)[0]?.account.take(100_000, 0);
+  for (let id = 0; id < 5_000; id++) accounts.of(caller('ann', String(id)), all, id);
+  expect(accounts.size).toBeLessThanOrEqual(1_000);
+  expect(accounts.of(debtor, all, 5_000)[0]?.account.waitMs(5_000)).toBeGreaterThan(0);
+});

@@ -1,0 +1,104 @@
+/** What each caller has of its quotas at this node: looks them up in the metadata, counts, and says how long to wait. */
+import type { Clock, Counter, Metrics } from '@barnabas/common';
+import type { Caller } from '@barnabas/rpc';
+import type { MetadataImage } from '@barnabas/metadata';
+import { QuotaAccounts } from './accounts.js';
+import type { CallerAccount, CallerQuotaKey } from './accounts.js';
+
+/** Over how many windows of how many seconds a rate must hold on average. */
+export interface QuotaWindows {
+  readonly count: number;
+  readonly seconds: number;
+}
+
+export interface CallerQuotasOptions {
+  /** The newest metadata; undefined before the node knows its cluster. */
+  readonly image: () => MetadataImage | undefined;
+  /** quota.window.num and quota.window.size.seconds. */
+  readonly windows: QuotaWindows;
+  /** The same for controller_mutation_rate: controller.quota.window.num and controller.quota.window.size.seconds. */
+  readonly mutationWindows: QuotaWindows;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+}
+
+const NONE: readonly CallerAccount[] = [];
+
+export class CallerQuotas {
+  readonly #options: CallerQuotasOptions;
+  readonly #accounts: Readonly<Record<CallerQuotaKey, QuotaAccounts>>;
+  readonly #throttled: Counter;
+
+  constructor(options: CallerQuotasOptions) {
+    this.#options = options;
+    const seconds = ({ windows }: { readonly windows: QuotaWindows }) => windows.count * windows.seconds;
+    const mutationSeconds = seconds({ windows: options.mutationWindows });
+    this.#accounts = {
+      producer_byte_rate: new QuotaAccounts('producer_byte_rate', seconds(options)),
+      consumer_byte_rate: new QuotaAccounts('consumer_byte_rate', seconds(options)),
+      // One per cent of a second is 10 ms.
+      request_percentage: new QuotaAccounts('request_percentage', seconds(options), 10),
+      controller_mutation_rate: new QuotaAccounts('controller_mutation_rate', mutationSeconds),
+    };
+    this.#throttled = options.metrics.counter({
+      name: 'barnabas_quota_throttle_ms_total',
+      help: 'Milliseconds for which callers were held, by the quota that they were over and the entity it is set for',
+      labels: ['quota', 'entity'],
+    });
+  }
+
+  has(caller: Caller, key: CallerQuotaKey): boolean {
+    return this.#of(caller, key).length > 0;
+  }
+
+  take(caller: Caller, key: CallerQuotaKey, amount: number): void {
+    for (const { account } of this.#of(caller, key)) account.take(amount, this.#now());
+  }
+
+  /** Runs the work, and counts its time. */
+  timed<T>(caller: Caller, work: () => T): T {
+    if (!this.has(caller, 'request_percentage')) return work();
+    const startedAt = this.#now();
+    try {
+      return work();
+    } finally {
+      this.take(caller, 'request_percentage', this.#now() - startedAt);
+    }
+  }
+
+  /** Milliseconds until the caller is within all of these quotas. */
+  waitMs(caller: Caller, keys: readonly CallerQuotaKey[]): number {
+    return Math.max(0, ...keys.flatMap((key) => this.#of(caller, key).map((one) => this.#waitOf(one, key))));
+  }
+
+  /** The same, for who holds the caller for so long. */
+  throttle(caller: Caller, keys: readonly CallerQuotaKey[]): number {
+    let longest = 0;
+    for (const quota of keys) {
+      for (const one of this.#of(caller, quota)) {
+        const waitMs = this.#waitOf(one, quota);
+        longest = Math.max(longest, waitMs);
+        if (waitMs > 0) this.#throttled.add(waitMs, { quota, entity: one.found.path });
+      }
+    }
+    return longest;
+  }
+
+  /** Many small requests use up request time: for that quota a caller waits at most one window at once, as in Kafka. */
+  #waitOf({ account }: CallerAccount, key: CallerQuotaKey): number {
+    const waitMs = account.waitMs(this.#now());
+    return key === 'request_percentage' ? Math.min(waitMs, this.#options.windows.seconds * 1000) : waitMs;
+  }
+
+  #of(caller: Caller, key: CallerQuotaKey): readonly CallerAccount[] {
+    // Calls that other nodes make, for their clients or for themselves, have been counted there.
+    if (caller.gateway !== undefined || caller.isNode === true) return NONE;
+    const configs = this.#options.image()?.configs;
+    if (configs === undefined || configs.quotas.size + configs.tenants.size === 0) return NONE;
+    return this.#accounts[key].of(caller, configs, this.#now());
+  }
+
+  #now(): number {
+    return this.#options.clock.monotonic();
+  }
+}

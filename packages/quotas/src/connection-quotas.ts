@@ -1,0 +1,73 @@
+/**
+ * How many connections clients may have and make, over all listeners of a node that clients use (KIP-612). An address
+ * with too many has further ones closed; one that makes them too fast, or a node that is asked for too many by all,
+ * serves them later.
+ */
+import type { Clock } from '@barnabas/common';
+import { QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
+import type { ConnectionGate } from '@barnabas/rpc';
+import type { MetadataImage } from '@barnabas/metadata';
+import { quotaConfig } from '@barnabas/metadata';
+import { AccountTable, QuotaAccount } from './accounts.js';
+import type { QuotaWindows } from './caller-quotas.js';
+
+export interface ConnectionQuotasOptions {
+  /** The newest metadata; undefined before the node knows its cluster. */
+  readonly image: () => MetadataImage | undefined;
+  readonly windows: QuotaWindows;
+  /** max.connections.per.ip. */
+  readonly perAddress: number;
+  /** max.connections.per.ip.overrides. */
+  readonly overrides: ReadonlyMap<string, number>;
+  /** max.connection.creation.rate: a second, over all addresses. */
+  readonly creationRate: number;
+  readonly clock: Clock;
+}
+
+export class ConnectionQuotas implements ConnectionGate {
+  readonly #options: ConnectionQuotasOptions;
+  readonly #open = new Map<string, number>();
+  readonly #rates: AccountTable;
+  readonly #all: QuotaAccount;
+
+  constructor(options: ConnectionQuotasOptions) {
+    const { windows, creationRate, clock } = options;
+    const seconds = windows.count * windows.seconds;
+    this.#options = options;
+    this.#rates = new AccountTable(seconds);
+    this.#all = new QuotaAccount(creationRate, seconds, clock.monotonic());
+  }
+
+  opened(peer: string): number | undefined {
+    const address = plain(peer);
+    const { overrides, perAddress, clock } = this.#options;
+    const open = this.#open.get(address) ?? 0;
+    if (open >= (overrides.get(address) ?? perAddress)) return undefined;
+    this.#open.set(address, open + 1);
+    const nowMs = clock.monotonic();
+    const rate = this.#rateOf(address);
+    const accounts = rate === undefined ? [this.#all] : [this.#all, this.#rates.get(address, rate, nowMs)];
+    for (const account of accounts) account.take(1, nowMs);
+    return Math.max(...accounts.map((account) => account.waitMs(nowMs)));
+  }
+
+  closed(peer: string): void {
+    const address = plain(peer);
+    const left = (this.#open.get(address) ?? 0) - 1;
+    if (left > 0) this.#open.set(address, left);
+    else this.#open.delete(address);
+  }
+
+  #rateOf(address: string): number | undefined {
+    const quotas = this.#options.image()?.configs.quotas;
+    const key = 'connection_creation_rate';
+    const value =
+      quotas?.get(quotaPath({ ip: address }) ?? '')?.get(key) ?? quotas?.get(`ips/${QUOTA_DEFAULT}`)?.get(key);
+    return value === undefined ? undefined : quotaConfig.parseValue(key, value);
+  }
+}
+
+/** A listener for both versions of IP sees IPv4 addresses as a part of IPv6. */
+function plain(address: string): string {
+  return address.replace(/^::ffff:(?=\d+\.)/, '');
+}

@@ -1,0 +1,178 @@
+/**
+ * Puts quotas in front of the services of a listener (KIP-13, 124, 546, 599). A caller over its share is slowed down,
+ * and told so in throttle_time_ms:
+ *   streams      are not read from, or sent nothing, until the caller's account is even
+ *   other calls  wait for as long before they begin, so that one that is given up has done nothing
+ * Only creating and deleting partitions is refused (mutations.ts), as in Kafka.
+ *
+ * The node that a client is connected to counts, for itself. request_percentage counts the time that handlers take until
+ * they wait for something.
+ */
+import { InvariantError } from '@barnabas/common';
+import type { Timers } from '@barnabas/common';
+import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
+import { estimateBytes } from '@barnabas/rpc';
+import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
+import { ADMIN_CALLS, ADMIN_METHODS } from '@barnabas/metadata/admin';
+import type { CallerQuotaKey } from './accounts.js';
+import { CallerQuotas } from './caller-quotas.js';
+import type { CallerQuotasOptions } from './caller-quotas.js';
+import { ThrottledStream } from './throttled-stream.js';
+import type { StreamMeter } from './throttled-stream.js';
+import { WaitingCalls } from './waiting-calls.js';
+
+const ADMIN = v1.AdminServiceDefinition;
+/** By the full name of the method. */
+const MUTATIONS = new Map(
+  ADMIN_METHODS.map((method) => [`${ADMIN.fullName}/${ADMIN.methods[method].name}`, ADMIN_CALLS[method].mutation]),
+);
+
+export interface QuotaControlOptions extends CallerQuotasOptions {
+  readonly timers: Timers;
+}
+
+/** A message that is bytes already, and can tell its client how long the next takes. */
+export interface ThrottleTold {
+  withThrottleTime(ms: number): unknown;
+}
+
+type Handler = (...args: unknown[]) => unknown;
+type Stream = MessageStream<unknown, unknown>;
+
+const [LOG, GROUP] = [v1.LogServiceDefinition, v1.GroupServiceDefinition];
+const [SHARE, TRANSACTION] = [v1.ShareServiceDefinition, v1.TransactionServiceDefinition];
+const PRODUCE = `${LOG.fullName}/${LOG.methods.produce.name}`;
+const PRODUCE_STREAM = `${LOG.fullName}/${LOG.methods.produceStream.name}`;
+
+/** What calls of clients write, and read. */
+const BYTE_RATES: ReadonlyMap<string, 'producer_byte_rate' | 'consumer_byte_rate'> = new Map([
+  [PRODUCE, 'producer_byte_rate'],
+  [PRODUCE_STREAM, 'producer_byte_rate'],
+  [`${TRANSACTION.fullName}/${TRANSACTION.methods.transact.name}`, 'producer_byte_rate'],
+  [`${TRANSACTION.fullName}/${TRANSACTION.methods.transactStream.name}`, 'producer_byte_rate'],
+  [`${LOG.fullName}/${LOG.methods.fetch.name}`, 'consumer_byte_rate'],
+  [`${LOG.fullName}/${LOG.methods.consume.name}`, 'consumer_byte_rate'],
+  [`${GROUP.fullName}/${GROUP.methods.subscribe.name}`, 'consumer_byte_rate'],
+  [`${SHARE.fullName}/${SHARE.methods.shareConsume.name}`, 'consumer_byte_rate'],
+]);
+
+/** Of calls that do not say how long. */
+const DEFAULT_TIMEOUT_MS = 30_000;
+
+export class QuotaControl {
+  readonly #options: QuotaControlOptions;
+  readonly #quotas: CallerQuotas;
+  readonly #waiting: WaitingCalls;
+
+  constructor(options: QuotaControlOptions) {
+    this.#options = options;
+    this.#quotas = new CallerQuotas(options);
+    this.#waiting = new WaitingCalls(options.timers);
+  }
+
+  guard(registration: ServiceRegistration): ServiceRegistration {
+    const { definition, handlers, onFault } = registration;
+    const guarded = Object.entries(definition.methods).map(([key, method]) => {
+      const handler = handlers[key] as Handler;
+      const name = `${definition.fullName}/${method.name}`;
+      if (!method.requestStream && !method.responseStream) return [key, this.#unary(name, handler)];
+      const throttled = (stream: Stream, { caller }: CallContext): Stream => {
+        const onError = (error: unknown) => {
+          if (error instanceof InvariantError) onFault?.(error, name);
+          stream.end(toBarnabasError(error));
+        };
+        return new ThrottledStream(stream, { ...this.#meter(name, caller), onError }, this.#options.timers);
+      };
+      const guardedStream: Handler = method.requestStream
+        ? (stream, context) => handler(throttled(stream as Stream, context as CallContext), context)
+        : (request, stream, context) => handler(request, throttled(stream as Stream, context as CallContext), context);
+      return [key, guardedStream];
+    });
+    return { ...registration, handlers: Object.fromEntries(guarded) as ServiceRegistration['handlers'] };
+  }
+
+  #meter(name: string, caller: Caller): Omit<StreamMeter, 'onError'> {
+    const quotas = this.#quotas;
+    const rate = BYTE_RATES.get(name);
+    const keys: CallerQuotaKey[] = rate === undefined ? ['request_percentage'] : [rate, 'request_percentage'];
+    const count = (key: CallerQuotaKey, message: unknown) => {
+      if (rate !== key || !quotas.has(caller, key)) return 0;
+      quotas.take(caller, key, estimateBytes(message));
+      return quotas.throttle(caller, [key]);
+    };
+    return {
+      received: (message) => count('producer_byte_rate', message),
+      sent: (message) => count('consumer_byte_rate', message),
+      told: (message, waitMs) => (waitMs > 0 ? withThrottleTime(name, message, waitMs) : message),
+      timed: (work) => {
+        quotas.timed(caller, work);
+        return quotas.throttle(caller, ['request_percentage']);
+      },
+      waitMs: () => quotas.waitMs(caller, keys),
+      now: () => this.#options.clock.monotonic(),
+    };
+  }
+
+  #unary(name: string, handler: Handler): Handler {
+    const mutation = MUTATIONS.get(name);
+    return async (request, given) => {
+      const context = given as CallContext;
+      const { caller } = context;
+      const waitedMs = await this.#turn(name, request, context);
+      const run = async (message: unknown) => this.#quotas.timed(caller, () => handler(message, context));
+      const image = this.#options.image();
+      if (mutation !== undefined && image !== undefined && this.#quotas.has(caller, 'controller_mutation_rate')) {
+        return mutation(request as never, image, (partitions) => this.#mutate(caller, partitions), run);
+      }
+      const response = await run(request);
+      return waitedMs > 0 && name === PRODUCE ? { ...(response as object), throttleTimeMs: waitedMs } : response;
+    };
+  }
+
+  #mutate(caller: Caller, partitions: number): number {
+    const waitMs = this.#quotas.throttle(caller, ['controller_mutation_rate']);
+    if (waitMs === 0) this.#quotas.take(caller, 'controller_mutation_rate', partitions);
+    return waitMs;
+  }
+
+  /**
+   * Waits until the caller is within its quotas, and takes what the call brings; returns for how long. It is taken before
+   * the wait: calls that come meanwhile wait for this one too.
+   */
+  async #turn(name: string, request: unknown, { caller, signal, timeoutMs = Infinity }: CallContext): Promise<number> {
+    const quotas = this.#quotas;
+    const isProducing = BYTE_RATES.has(name) && quotas.has(caller, 'producer_byte_rate');
+    const keys: CallerQuotaKey[] = isProducing ? ['producer_byte_rate', 'request_percentage'] : ['request_percentage'];
+    const waitMs = quotas.throttle(caller, keys);
+    const bytes = isProducing || waitMs > 0 ? estimateBytes(request) : 0;
+    if (isProducing) quotas.take(caller, 'producer_byte_rate', bytes);
+    if (waitMs === 0) return 0;
+    const { timeoutMs: asked = 0 } = request as { readonly timeoutMs?: number };
+    const limitMs = Math.min(timeoutMs, asked > 0 ? asked : DEFAULT_TIMEOUT_MS);
+    const debt = { waitMs: () => quotas.waitMs(caller, keys), now: () => this.#options.clock.monotonic() };
+    const startedAtMs = debt.now();
+    const turn = this.#waiting.wait(caller, bytes, Math.min(waitMs, limitMs), debt, signal);
+    await turn;
+    const waitedMs = Math.ceil(debt.now() - startedAtMs);
+    const isDue = waitedMs >= waitMs || debt.waitMs() === 0;
+    if (turn !== undefined && isDue && !signal.aborted) return Math.max(1, waitedMs);
+    if (isProducing) quotas.take(caller, 'producer_byte_rate', -bytes);
+    const why = turn === undefined ? 'too many of its calls wait already' : `its turn comes after ${waitMs} ms`;
+    throw new BarnabasError(
+      'THROTTLING_QUOTA_EXCEEDED',
+      `this caller is over its quota and ${why}; nothing was done: send less, or retry later`,
+      { throttleTimeMs: waitMs },
+    );
+  }
+}
+
+/** A copy of the message that says how long the caller is held, where the message has a place for it. */
+function withThrottleTime(name: string, message: unknown, throttleTimeMs: number): unknown {
+  if (name === PRODUCE_STREAM) {
+    const answer = message as v1.ProduceStreamResponse;
+    return answer.response === undefined ? answer : { ...answer, response: { ...answer.response, throttleTimeMs } };
+  }
+  if (BYTE_RATES.get(name) !== 'consumer_byte_rate') return message;
+  const { withThrottleTime: encoded } = message as Partial<ThrottleTold>;
+  return encoded === undefined ? { ...(message as object), throttleTimeMs } : encoded.call(message, throttleTimeMs);
+}
