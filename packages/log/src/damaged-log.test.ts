@@ -1,5 +1,5 @@
 /** A log whose files have lost records is not opened as a shorter one; accepted, it goes on without them, at its offsets. */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
@@ -155,6 +155,20 @@ describe('with batches in files, a log', () => {
     expect(await readAll(log)).toEqual(['a-end', 'c-end', 'd-end']);
     expect(await log.verify()).toMatchObject({ corruption: undefined });
   });
+
+  it.each([0, 150])(
+    'does not open with its last file truncated to %d bytes, until the loss is accepted',
+    async (size) => {
+      const [file = ''] = await filesOf();
+      await truncate(file, size);
+      const lostFrom = size === 0 ? 0 : 1;
+      for (let time = 0; time < 2; time++) await expect(world.open()).rejects.toMatchObject({ facts: { lostFrom } });
+      await accepted(world);
+      const log = await world.reopen();
+      expect(await readAll(log)).toEqual(['a-end'].slice(0, lostFrom));
+      expect(log.logEndOffset).toBe(4);
+    },
+  );
 
   it('says that a file is missing, and keeps its offsets once the loss is accepted', async () => {
     const [file = ''] = await filesOf();

@@ -44,6 +44,8 @@ interface OpenStore {
 export class OpenStores {
   /** The longest unused first. */
   readonly #open = new Map<string, OpenStore>();
+  /** Closing syncs, and a failed sync is final: the next use of the database fails with the error, until `close`. */
+  readonly #closeErrors = new Map<string, unknown>();
   #change: Deferred<void> | undefined;
   /** None was unused at the last look, nor released since. Thousands may wait for room, and each change wakes them all. */
   #areAllInUse = false;
@@ -65,6 +67,7 @@ export class OpenStores {
       if (open.users > 0) await this.#changed();
       else await this.#close(open);
     }
+    this.#closeErrors.delete(location);
   }
 
   async closeAll(): Promise<void> {
@@ -83,6 +86,7 @@ export class OpenStores {
 
   async #acquire(location: string): Promise<OpenStore> {
     while (true) {
+      if (this.#closeErrors.has(location)) throw this.#closeErrors.get(location);
       const open = this.#open.get(location);
       if (open?.closed === undefined && open !== undefined) {
         open.users++;
@@ -137,6 +141,7 @@ export class OpenStores {
     try {
       await (await open.store).close();
     } catch (error) {
+      this.#closeErrors.set(open.location, error);
       this.options.onCloseError(open.location, error);
     }
     this.#open.delete(open.location);

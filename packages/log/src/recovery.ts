@@ -14,7 +14,7 @@
  * says that all before it was synced. Cutting loses only what no flush policy had covered.
  * Steps and reasons: docs/protocols/partition-log.md, section 5.
  */
-import type { KeyValueStore, StoreOperation } from '@barnabas/store';
+import type { Entry, KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
 import { encodeKey, keyAt, keyBehindSegmentEnd } from './keys.js';
 import { LogState } from './log-state.js';
 import { outcomeOf } from './log-transactions.js';
@@ -39,7 +39,7 @@ export interface RecoveryOptions {
   readonly now: number;
 }
 
-const CHUNK_BYTES = 4 * 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 const KEYS_CHUNK_BYTES = 16 * 1024;
 
 export async function recover(store: KeyValueStore, options: RecoveryOptions): Promise<Recovered> {
@@ -53,6 +53,30 @@ export async function recover(store: KeyValueStore, options: RecoveryOptions): P
   if (cut !== undefined) await deleteFrom(store, cut.offset);
   state.moveLogStart(Math.min(Math.max(options.logStartOffset, firstOffset), state.logEndOffset));
   return { state, cut, damagedSegmentEnds: tail.damaged, recoveredBatches: replay.batches };
+}
+
+/**
+ * Throws a CorruptEntry if the log ends with a closed segment whose last batches are missing, as a truncated value file
+ * leaves it. Batches below `storedFrom` were deleted on purpose.
+ */
+export async function verifyLastSegment(store: KeyValueStore, storedFrom: number): Promise<void> {
+  const last = await entryBefore(store, {});
+  if (last === undefined || keyOf(last).kind !== 'segmentEnd') return;
+  const segment = decodeSegmentEnd((await store.get(last.key)) ?? Buffer.alloc(0))?.segments.at(-1);
+  if (segment === undefined || segment.endOffset <= storedFrom) return;
+  let reaches = Math.max(segment.baseOffset, storedFrom);
+  const before = await entryBefore(store, { lt: last.key });
+  if (before !== undefined && keyOf(before).kind !== 'segmentEnd') {
+    const value = (await store.get(before.key)) ?? Buffer.alloc(0);
+    reaches = batchOf({ key: before.key, value }, keyOf(before).offset).header.lastOffset + 1;
+  }
+  if (reaches >= segment.endOffset) return;
+  throw new CorruptEntry(reaches, `no batch is stored there, but its segment ends at ${segment.endOffset}`);
+}
+
+/** Without its value. */
+async function entryBefore(store: KeyValueStore, range: KeyRange): Promise<Entry | undefined> {
+  return (await store.readChunk({ ...range, reverse: true, keysOnly: true, limit: 1, chunkBytes: 1 })).entries[0];
 }
 
 interface Tail {

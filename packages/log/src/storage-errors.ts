@@ -1,7 +1,7 @@
 /** Why a log goes, or is, offline. All are KAFKA_STORAGE_ERROR, name the partition and say what to do. */
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
-import type { Neighbours } from '@barnabas/store';
+import type { KeyRange, Neighbours } from '@barnabas/store';
 import { decodeKey } from './keys.js';
 import type { TopicPartition } from './types.js';
 
@@ -28,14 +28,14 @@ export function corruptLog(log: TopicPartition, offset: number, why: string, cau
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
     `${nameOf(log)} is corrupt at offset ${offset}: ${why}; ${WHAT_TO_DO}`,
-    { topic: log.topic, partition: log.partition, topicId: log.topicId, offset, corrupt: true },
+    { topic: log.topic, partition: log.partition, topicId: log.topicId, offset, corrupt: true, lostFrom: offset },
     { cause },
   );
 }
 
 /** The database itself has lost writes, or cannot be read. */
 function damagedDatabase(log: TopicPartition, error: StoreError): BarnabasError {
-  const { from, to } = lossBetween(error.neighbours ?? {});
+  const { from, to } = error.lostKeys === undefined ? lossBetween(error.neighbours ?? {}) : lossIn(error.lostKeys);
   const begins = from === undefined ? 'records' : `records from offset ${from}`;
   const loss = `${begins}${to === undefined ? ' on' : ` to ${to}`} ${from === undefined ? 'may be' : 'are'} lost`;
   return new BarnabasError(
@@ -62,13 +62,23 @@ function lossBetween({ before, after }: Neighbours): { readonly from?: number; r
   return { ...(from === undefined ? {} : { from }), ...(next === undefined ? {} : { to: next.offset }) };
 }
 
+function lossIn({ gte, lt }: KeyRange): { readonly from?: number | undefined; readonly to?: number | undefined } {
+  const offsetOf = (key: Uint8Array | undefined) => key && decodeKey(Buffer.from(key))?.offset;
+  return { from: offsetOf(gte), to: offsetOf(lt) };
+}
+
+const REMEDIES: Readonly<Record<string, string>> = {
+  'wrong-key': 'then restart the broker',
+  'no-resources': 'the broker reopens it automatically',
+};
+
 /** The disk refused. */
 export function failedStorage(log: TopicPartition, error: unknown): BarnabasError {
   if (error instanceof BarnabasError && error.errorName === 'KAFKA_STORAGE_ERROR') return error;
   if (error instanceof StoreError && error.kind === 'corrupt') return damagedDatabase(log, error);
   const why = error instanceof Error ? error.message : String(error);
   const kind = error instanceof StoreError ? error.kind : 'unknown';
-  const whatToDo = kind === 'wrong-key' ? 'then restart the broker' : 'repair the disk and restart the broker';
+  const whatToDo = REMEDIES[kind] ?? 'repair the disk and restart the broker';
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
     `${nameOf(log)} is offline: ${why}; ${whatToDo}`,

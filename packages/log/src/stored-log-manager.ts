@@ -5,9 +5,10 @@
  * and with it the lock on the directory, and what logs share: open databases and the tail cache.
  * Does not decide which logs should exist: the broker compares storedLogs() with its metadata.
  */
+import { ConcurrencyLimit } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { findJournal, levelStoreFactory, ValueFileStores } from '@barnabas/store';
+import { findJournal, levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
 import type { DiskSpace, FoundJournal, JournaledStores, StoreFactory } from '@barnabas/store';
 import { Checkpoints, CHECKPOINTS } from './checkpoints.js';
 import type { LogConfig } from './log-config.js';
@@ -25,7 +26,9 @@ import { logMetrics, sampleLogs } from './log-metrics.js';
 import { mend } from './mend.js';
 import type { LogMetrics } from './log-metrics.js';
 import { OpenStores } from './open-stores.js';
-import { failedStorage, nameOf, noSuchDirectory, undecidedLog } from './storage-errors.js';
+import { verifyLastSegment } from './recovery.js';
+import { corruptLog, failedStorage, nameOf, noSuchDirectory, undecidedLog } from './storage-errors.js';
+import { CorruptEntry } from './stored-batches.js';
 import { StoredPartitionLog } from './stored-partition-log.js';
 import type { LogEnvironment } from './stored-partition-log.js';
 import { TailCache } from './tail-cache.js';
@@ -112,6 +115,9 @@ async function findJournalOf(
 
 type Of = Pick<TopicPartition, 'topicId' | 'partition'>;
 
+/** Each recovery holds a few MiB of batches in memory. */
+const MAX_CONCURRENT_RECOVERIES = 8;
+
 const DAY_MS = 24 * 3_600_000;
 
 /** A log that was put aside. */
@@ -127,6 +133,7 @@ export class StoredLogManager implements LogManager {
   readonly #limits: LogLimits;
   readonly #stores: OpenStores;
   readonly #cache: TailCache;
+  readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
   readonly #metrics: LogMetrics;
   readonly #logs = new Map<string, StoredPartitionLog>();
   /** Of open logs. */
@@ -185,19 +192,46 @@ export class StoredLogManager implements LogManager {
       const known = this.#logs.get(idOf(partition));
       if (known !== undefined) return known;
       if (this.isUndecided(partition)) throw undecidedLog(partition);
-      await this.#takeBack(partition);
-      const checkpointed = await this.checkpoints.read(partition.topicId, partition.partition);
-      const localStartOffset = await this.checkpoints.readLocalStart(partition.topicId, partition.partition);
-      if (options.acceptLoss === true) await this.#mend(partition, checkpointed.highWatermark, localStartOffset);
-      const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
       const home = new LogHome<StoredLogManager>(this);
-      const environment = this.#environmentOf(partition, home);
-      const checkpoint = { ...checkpointed, localStartOffset };
-      const log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
+      const log = await this.#recoveries
+        .run(() => this.#recover(partition, config, options, home))
+        .catch((error: unknown) => {
+          throw error instanceof StoreError ? failedStorage(partition, error) : error;
+        });
       this.#logs.set(idOf(partition), log);
       this.#homes.set(idOf(partition), home);
       return log;
     });
+  }
+
+  async #recover(
+    partition: TopicPartition,
+    config: LogConfig,
+    { acceptLoss = false }: OpenLogOptions,
+    home: LogHome<StoredLogManager>,
+  ): Promise<StoredPartitionLog> {
+    await this.#takeBack(partition);
+    const checkpointed = await this.checkpoints.read(partition.topicId, partition.partition);
+    const localStartOffset = await this.checkpoints.readLocalStart(partition.topicId, partition.partition);
+    if (acceptLoss) await this.#mend(partition, checkpointed.highWatermark, localStartOffset);
+    const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
+    const environment = this.#environmentOf(partition, home);
+    const checkpoint = { ...checkpointed, localStartOffset };
+    try {
+      // Without a checkpoint it is not known which batches were deleted on purpose.
+      if (!acceptLoss && checkpointed.highWatermark > 0) {
+        const storedFrom = Math.max(checkpointed.logStartOffset, localStartOffset);
+        await environment.store.use((store) => verifyLastSegment(store, storedFrom));
+      }
+      const log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
+      // If the first records were lost, the log starts after them now.
+      if (acceptLoss) await this.#writeCheckpoints([log], true);
+      return log;
+    } catch (error) {
+      // A database whose write has failed takes no more until it is reopened.
+      await this.#stores.close(this.#location(directoryName(partition)));
+      throw error instanceof CorruptEntry ? corruptLog(partition, error.offset, error.message, error) : error;
+    }
   }
 
   /** What concerns its directory goes to the one that it is in at that time. */
@@ -489,6 +523,7 @@ export class StoredLogManager implements LogManager {
   async #mend(partition: TopicPartition, committedTo: number, localStartOffset: number): Promise<void> {
     const location = this.#location(directoryName(partition));
     try {
+      await this.#stores.close(location);
       if ((await this.#find(partition.topicId, partition.partition)) !== undefined)
         await this.factory.salvage?.(location);
       const lost = await this.#stores.handle(location).use((store) => mend(store, committedTo, localStartOffset));
@@ -498,6 +533,7 @@ export class StoredLogManager implements LogManager {
         action: 'none: the loss was accepted',
       });
     } catch (error) {
+      await this.#stores.close(location);
       throw failedStorage(partition, error);
     }
   }
@@ -590,7 +626,13 @@ export class StoredLogManager implements LogManager {
         await this.#destroy(stray.location);
         const isHere = (await this.#find(stray.topicId, stray.partition)) !== undefined;
         if (!isHere && names.size === 0) await this.checkpoints.forget(stray.topicId, stray.partition);
-      }).catch(() => undefined);
+      }).catch((error: unknown) =>
+        this.options.logger.warn('Failed to remove the checkpoint of a stray log', {
+          location: stray.location,
+          error,
+          action: 'check the disk',
+        }),
+      );
     });
     this.#deletions.add(timer);
   }

@@ -6,14 +6,14 @@
  * is read first: they are at most as large as the write buffer, and the tables, which are not read, carry checksums
  * of their own and of what is in them. What a machine that died leaves is no damage (write-ahead-log.ts).
  */
-import { open, readdir, readFile, rename } from 'node:fs/promises';
+import { copyFile, open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from './level.js';
 import { StoreError } from './errors.js';
 import type { Neighbours } from './errors.js';
 import { codeOf, toStoreError } from './level-errors.js';
 import { isValueFile } from './value-files/names.js';
-import { logNumberOf, putsOf } from './write-batches.js';
+import { filesOf, putsOf } from './write-batches.js';
 import { readLog, writeLog } from './write-ahead-log.js';
 import type { LogContent } from './write-ahead-log.js';
 import { syncFile } from './write-ahead-files.js';
@@ -32,14 +32,15 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
   // What else is wrong with it LevelDB says itself.
   if (!/^MANIFEST-\d+\n$/.test(manifest)) return;
   const changes = await readIfThere(join(location, manifest.trim()));
-  if (changes === undefined) return;
+  if (changes === undefined) throw corrupt(location, `${manifest.trim()} is missing`);
   const content = readLog(changes);
   if (isDamaged(content)) throw damaged(location, manifest.trim(), content);
-  // Those before it have become tables, and are not read any more.
-  const oldest = logNumberOf(content.records.map(({ bytes }) => bytes)) ?? 0;
-  const names = (await readdir(location)).filter(
-    (name) => isWriteAheadFile(name) && Number.parseInt(name, 10) >= oldest,
-  );
+  const { logNumber: oldest = 0, tables = new Map<number, number>() } =
+    filesOf(content.records.map(({ bytes }) => bytes)) ?? {};
+  const all = await readdir(location);
+  await checkTableSizes(location, all, tables);
+  // Earlier write-ahead files have become tables, and are not read any more.
+  const names = all.filter((name) => isWriteAheadFile(name) && Number.parseInt(name, 10) >= oldest);
   if (oldest > 0 && names.length === 0) throw corrupt(location, 'the file with its latest writes is missing');
   for (const name of names.sort()) {
     const file = await readIfThere(join(location, name));
@@ -64,7 +65,8 @@ export async function salvage(location: string): Promise<void> {
     } finally {
       await successor.close();
     }
-    await rename(path, `${path}${KEPT}`);
+    // A copy, so that a crash leaves one of the two versions under the original name.
+    await copyFile(path, `${path}${KEPT}`);
     await rename(`${path}.new`, path);
   }
   await syncFile(location, 'all');
@@ -77,7 +79,26 @@ export async function salvage(location: string): Promise<void> {
     if (toStoreError(error, location).kind !== 'corrupt') throw error;
     // Finds tables and write-ahead files without the list of them.
     await Level.repair(location);
+    await syncFile(location, 'all');
   }
+}
+
+/** LevelDB notices a missing table when it opens, but a truncated one only when it reads it, as an I/O error. */
+async function checkTableSizes(
+  location: string,
+  names: readonly string[],
+  tables: ReadonlyMap<number, number>,
+): Promise<void> {
+  for (const name of names.filter(isTable)) {
+    const expected = tables.get(Number.parseInt(name, 10));
+    const size = expected === undefined ? undefined : (await unlessMissing(stat(join(location, name))))?.size;
+    if (size !== undefined && size !== expected)
+      throw corrupt(location, `${name} has ${size} of its ${expected} bytes`);
+  }
+}
+
+function isTable(name: string): boolean {
+  return /^\d+\.(ldb|sst)$/.test(name);
 }
 
 function isDamaged({ faults }: LogContent): boolean {
@@ -107,8 +128,8 @@ function neighboursOf({ records }: LogContent, from: number): Neighbours {
 
 /** Without CURRENT LevelDB begins a new database, whatever is there. */
 async function mustBeNew(location: string): Promise<void> {
-  const names = await readdir(location).catch((): string[] => []);
-  const table = names.find((name) => /^\d+\.(ldb|sst)$/.test(name) || isValueFile(name));
+  const names = (await unlessMissing(readdir(location))) ?? [];
+  const table = names.find((name) => isTable(name) || isValueFile(name));
   if (table !== undefined) throw corrupt(location, `${table} is there, and CURRENT is missing`);
 }
 
@@ -116,9 +137,13 @@ function isWriteAheadFile(name: string): boolean {
   return /^\d+\.log$/.test(name);
 }
 
-async function readIfThere(path: string): Promise<Buffer | undefined> {
+function readIfThere(path: string): Promise<Buffer | undefined> {
+  return unlessMissing(readFile(path));
+}
+
+async function unlessMissing<T>(call: Promise<T>): Promise<T | undefined> {
   try {
-    return await readFile(path);
+    return await call;
   } catch (error) {
     if (['ENOENT', 'ENOTDIR'].includes(codeOf(error))) return undefined;
     throw error;

@@ -1,5 +1,5 @@
 /** Why a store refused. The message says what to do; callers act on the kind. */
-import type { Entry } from './types.js';
+import type { Entry, KeyRange } from './types.js';
 
 export type StoreErrorKind =
   /** Another process, or this one, has it open. */
@@ -14,6 +14,8 @@ export type StoreErrorKind =
   | 'wrong-key'
   /** The disk is full. */
   | 'no-space'
+  /** The process or the machine has run out of file descriptors or memory. Nothing is wrong with the disk. */
+  | 'no-resources'
   /** The operating system refused a read or a write. */
   | 'io'
   /** The store is closed. */
@@ -29,13 +31,16 @@ export class StoreError extends Error {
   override readonly name = 'StoreError';
   /** Of 'corrupt', where writes are lost between others. */
   readonly neighbours: Neighbours | undefined;
+  /** Of 'corrupt', where the keys are intact and their values are lost. */
+  readonly lostKeys: KeyRange | undefined;
   constructor(
     readonly kind: StoreErrorKind,
     message: string,
     readonly location: string,
-    options?: { readonly cause?: unknown; readonly neighbours?: Neighbours },
+    options?: { readonly cause?: unknown; readonly neighbours?: Neighbours; readonly lostKeys?: KeyRange },
   ) {
     super(message, options);
     this.neighbours = options?.neighbours;
+    this.lostKeys = options?.lostKeys;
   }
 }

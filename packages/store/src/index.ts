@@ -2,6 +2,8 @@ export { EncryptedObjects } from './encryption/encrypted-objects.js';
 export { EncryptedStores } from './encryption/encrypted-stores.js';
 export { MasterKeys } from './encryption/master-keys.js';
 export * from './errors.js';
+export { FailureLatch } from './failure-latch.js';
+export { makeDirectory } from './make-directory.js';
 export { levelStoreFactory } from './level-store-factory.js';
 export { findJournal } from './journal/journaled-stores.js';
 export type { JournalOptions } from './journal/journaled-store.js';

@@ -12,6 +12,15 @@ interface Rule {
 }
 
 const RULES: readonly Rule[] = [
+  // First: the binding reports any failure to open the LOCK file as LEVEL_LOCKED.
+  {
+    kind: 'no-resources',
+    matches: (code, text) =>
+      ['EMFILE', 'ENFILE', 'ENOMEM'].includes(code) ||
+      /Too many open files|No file descriptors available|Cannot allocate memory|Out of memory/i.test(text),
+    message: (location) =>
+      `the process is out of file descriptors or memory for ${location}: if this recurs, raise its limits (ulimit -n)`,
+  },
   {
     kind: 'locked',
     matches: (code) => code === 'LEVEL_LOCKED',
@@ -70,7 +79,7 @@ export function toStoreError(error: unknown, location: string): StoreError {
   if (rule === undefined) {
     return new StoreError('io', `the database at ${location} failed: ${text}`, location, { cause: error });
   }
-  const detail = rule.kind === 'corrupt' || rule.kind === 'no-space' ? ` (${text})` : '';
+  const detail = ['corrupt', 'no-space', 'no-resources'].includes(rule.kind) ? ` (${text})` : '';
   return new StoreError(rule.kind, `${rule.message(location)}${detail}`, location, { cause: error });
 }
 

@@ -64,6 +64,7 @@ export const levelStoreFactory: StoreFactory = {
       // LevelDB looks at the lock; the rest of the directory goes with its files.
       await Level.destroy(location);
       await rm(location, { recursive: true, force: true });
+      await syncFile(dirname(location), 'all');
     } catch (error) {
       throw toStoreError(error, location);
     }
@@ -173,7 +174,10 @@ async function openDatabase(location: string, options: OpenOptions): Promise<Lev
   });
   try {
     await database.open();
+    // LevelDB renames a new CURRENT into place at each open, and does not sync the directory afterwards.
+    await syncFile(location, 'all');
   } catch (error) {
+    await database.close().catch(() => undefined);
     throw toStoreError(error, location);
   }
   return database;

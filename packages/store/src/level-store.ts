@@ -1,20 +1,22 @@
 /**
  * The key-value port over LevelDB (level.ts).
  *
- * Owns: options, chunked iteration, and what "on disk" means. Compression is off: producers have already compressed
- * the batches. Errors leave as StoreErrors.
+ * Owns: what "on disk" means for a database, and that a failed write or sync is final. Errors leave as StoreErrors.
  *
  * Invariant: #unsynced is true whenever a write may not be on disk (KV4 of types.ts rests on it).
  */
-import type { BatchOperation, Iterator } from 'classic-level';
+import { statSync } from 'node:fs';
+import type { BatchOperation } from 'classic-level';
 import { StoreError } from './errors.js';
+import { FailureLatch } from './failure-latch.js';
 import type { Level } from './level.js';
+import { asBuffer, bounds, readChunk, remainder } from './level-chunks.js';
 import { toStoreError } from './level-errors.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from './types.js';
-import { newestLogFile, syncLogFiles } from './write-ahead-files.js';
+import { newestLogFile, syncFile, syncLogFiles } from './write-ahead-files.js';
 
-/** Entries fetched in one trip to the thread pool at most; LevelDB's binding reserves memory for as many. */
-const ENTRIES_PER_TRIP = 1024;
+/** File times advance in ticks, so a directory that changed this recently may change again with the same time. */
+const FILE_TIME_TICK_MS = 20;
 
 /** From here on LevelDB's chained batch takes a third of the time, since it copies no operation. */
 const MANY_OPERATIONS = 32;
@@ -24,10 +26,14 @@ const LOWEST = Buffer.alloc(0);
 const HIGHEST = Buffer.alloc(64, 0xff);
 
 type LevelOperation = BatchOperation<Level, Uint8Array, Uint8Array>;
-type LevelIterator = Iterator<Level, Uint8Array, Uint8Array>;
 
 export class LevelStore implements KeyValueStore {
+  readonly #latch = new FailureLatch();
   #unsynced: boolean;
+  /** Syncs run one at a time: of two concurrent ones, only one might be told of a failure. */
+  #syncing: Promise<unknown> = Promise.resolve();
+  /** The directory's modification time when its names were last synced. */
+  #namesSyncedAt: number | undefined;
   /** Changes begun so far, and those of them on their way. */
   #changes = 0;
   #changing = 0;
@@ -64,29 +70,21 @@ export class LevelStore implements KeyValueStore {
     }
   }
 
-  async readChunk(options: ReadOptions): Promise<{ entries: readonly Entry[]; done: boolean }> {
-    return this.#guard(async () => {
-      const iterator = this.#iterator(options);
-      try {
-        const entries = await nextEntries(iterator, options);
-        return { entries, done: isLast(entries, options) };
-      } finally {
-        await iterator.close();
-      }
-    });
+  readChunk(options: ReadOptions): Promise<{ entries: readonly Entry[]; done: boolean }> {
+    return this.#guard(() => readChunk(this.database, options));
   }
 
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
-    const iterator = await this.#guard(async () => this.#iterator(options));
+    const snapshot = await this.#guard(async () => this.database.snapshot());
     try {
-      while (true) {
-        const entries = await this.#guard(() => nextEntries(iterator, options));
-        if (entries.length === 0) return;
-        yield entries;
-        if (isLast(entries, options)) return;
+      for (let left = options; ; ) {
+        const { entries, done } = await this.#guard(() => readChunk(this.database, left, snapshot));
+        if (!done) left = remainder(left, entries);
+        if (entries.length > 0) yield entries;
+        if (done) return;
       }
     } finally {
-      await iterator.close();
+      await snapshot.close();
     }
   }
 
@@ -98,7 +96,10 @@ export class LevelStore implements KeyValueStore {
       // file, whose table is not finished yet, would be overtaken: so earlier unsynced writes are
       // synced file by file.
       const simple = sync === 'this' || (sync && !this.#unsynced);
-      await this.#change(simple, () => this.#batch(operations, simple));
+      await this.#change(simple, async () => {
+        await this.#batch(operations, simple);
+        if (simple) await this.#syncNewNames();
+      });
       return sync === true && !simple ? this.#syncAll() : undefined;
     });
   }
@@ -155,10 +156,7 @@ export class LevelStore implements KeyValueStore {
     this.#changes++;
     this.#changing++;
     try {
-      await change();
-    } catch (error) {
-      this.#unsynced = true;
-      throw error;
+      await this.#latch.run(change);
     } finally {
       this.#changing--;
     }
@@ -179,24 +177,27 @@ export class LevelStore implements KeyValueStore {
     }
   }
 
-  async #syncAll(): Promise<void> {
-    if (!this.#unsynced) return;
-    // A change on its way, or one that begins meanwhile, may reach its file only after the sync.
-    const before = this.#changing === 0 ? this.#changes : undefined;
-    await syncLogFiles(this.location);
-    if (this.#changes === before) this.#unsynced = false;
+  #syncAll(): Promise<void> {
+    const synced = this.#syncing.then(() =>
+      this.#latch.run(async () => {
+        if (!this.#unsynced) return;
+        // A change in flight, or one that begins meanwhile, may reach its file only after the sync.
+        const before = this.#changing === 0 ? this.#changes : undefined;
+        await syncLogFiles(this.location);
+        if (this.#changes === before) this.#unsynced = false;
+      }),
+    );
+    this.#syncing = synced.catch(() => undefined);
+    return synced;
   }
 
-  #iterator(options: ReadOptions): LevelIterator {
-    return this.database.iterator<Uint8Array, Uint8Array>({
-      ...bounds(options),
-      reverse: options.reverse ?? false,
-      values: options.keysOnly !== true,
-      limit: options.limit ?? -1,
-      // The binding stops once it holds more than this.
-      highWaterMarkBytes: Math.max(0, options.chunkBytes - 1),
-      fillCache: false,
-    });
+  /** LevelDB starts a new log file when its write buffer is full, and syncs writes to it without syncing its name. */
+  async #syncNewNames(): Promise<void> {
+    const { mtimeMs } = statSync(this.location);
+    if (mtimeMs === this.#namesSyncedAt) return;
+    const isSettled = Math.abs(Date.now() - mtimeMs) > FILE_TIME_TICK_MS;
+    await syncFile(this.location, 'all');
+    if (isSettled) this.#namesSyncedAt = mtimeMs;
   }
 
   #mustBeOpen(): void {
@@ -212,32 +213,4 @@ export class LevelStore implements KeyValueStore {
       throw toStoreError(error, this.location);
     }
   }
-}
-
-function bounds(range: KeyRange): { gte?: Uint8Array; lt?: Uint8Array } {
-  return {
-    ...(range.gte === undefined ? {} : { gte: range.gte }),
-    ...(range.lt === undefined ? {} : { lt: range.lt }),
-  };
-}
-
-const entriesPerTrip = ({ chunkEntries = ENTRIES_PER_TRIP }: ReadOptions): number =>
-  Math.min(ENTRIES_PER_TRIP, chunkEntries);
-
-async function nextEntries(iterator: LevelIterator, options: ReadOptions): Promise<Entry[]> {
-  const pairs: [Uint8Array, Uint8Array | undefined][] = await iterator.nextv(entriesPerTrip(options));
-  return pairs.map(([key, value]) => ({ key: asBuffer(key), value: value === undefined ? LOWEST : asBuffer(value) }));
-}
-
-/** The binding ends a trip for size, for count, or because nothing is left: neither of the first two means the last. */
-function isLast(entries: readonly Entry[], options: ReadOptions): boolean {
-  if (entries.length >= entriesPerTrip(options)) return false;
-  let bytes = 0;
-  for (const entry of entries) bytes += entry.key.length + entry.value.length;
-  return bytes < Math.max(1, options.chunkBytes);
-}
-
-/** Values arrive as Node Buffers already; the type only promises the superclass. */
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

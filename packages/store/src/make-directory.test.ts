@@ -1,31 +1,39 @@
 import { makeDirectory } from './make-directory.js';
+import type { DirectoryCalls } from './make-directory.js';
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
-/** Directories by path, on a disk that has room for some more. */
-function disk(room: number): { readonly made: string[]; readonly makeOne: (directory: string) => Promise<void> } {
+/** Directories by path, on a disk that has space for some more. `log` has the successful calls. */
+function disk(room: number): DirectoryCalls & { readonly log: string[] } {
   const made = ['/'];
-  const makeOne = async (directory: string): Promise<void> => {
+  const log: string[] = [];
+  const make = async (directory: string): Promise<void> => {
     if (made.includes(directory)) throw failure('EEXIST');
     if (!made.includes(directory.slice(0, directory.lastIndexOf('/')) || '/')) throw failure('ENOENT');
     if (made.length > room) throw failure('ENOSPC');
     made.push(directory);
+    log.push(`make ${directory}`);
   };
-  return { made, makeOne };
+  return { log, make, sync: async (directory) => void log.push(`sync ${directory}`) };
 }
 
 describe('makeDirectory', () => {
-  it('makes those above as well, and takes one that is there', async () => {
-    const { made, makeOne } = disk(3);
-    await makeDirectory('/a/b/c', makeOne);
-    await makeDirectory('/a/b', makeOne);
-    expect(made).toEqual(['/', '/a', '/a/b', '/a/b/c']);
+  it('creates missing parents, and syncs the parent of each new directory', async () => {
+    const calls = disk(3);
+    await makeDirectory('/a/b/c', calls);
+    expect(calls.log).toEqual(['make /a', 'sync /', 'make /a/b', 'sync /a', 'make /a/b/c', 'sync /a/b']);
   });
 
-  it('says that the disk is full, also where a directory above is missing', async () => {
-    const { made, makeOne } = disk(1);
-    await expect(makeDirectory('/a/b', makeOne)).rejects.toMatchObject({ code: 'ENOSPC' });
-    expect(made).toEqual(['/', '/a']);
-    await expect(makeDirectory('/b', makeOne)).rejects.toMatchObject({ code: 'ENOSPC' });
+  it('syncs the parent of an existing directory', async () => {
+    const calls = disk(1);
+    await calls.make('/a');
+    await makeDirectory('/a', calls);
+    expect(calls.log).toEqual(['make /a', 'sync /']);
+  });
+
+  it('reports a full disk, also if a parent is missing', async () => {
+    const calls = disk(1);
+    await expect(makeDirectory('/a/b', calls)).rejects.toMatchObject({ code: 'ENOSPC' });
+    await expect(makeDirectory('/b', calls)).rejects.toMatchObject({ code: 'ENOSPC' });
   });
 });

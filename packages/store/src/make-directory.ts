@@ -1,23 +1,38 @@
-/** Makes a directory with those above it. Node's own way says of a full disk that there is no such directory. */
+/**
+ * Creates a directory and its missing parents durably: a new name is on disk only once its parent is synced.
+ * Node's recursive mkdir syncs nothing, and reports a full disk as a missing directory.
+ */
 import { mkdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { codeOf } from './level-errors.js';
+import { syncFile } from './write-ahead-files.js';
 
-/** Makes one directory in another; rejects with EEXIST if it is there. */
-export type MakeOne = (directory: string) => Promise<unknown>;
+export interface DirectoryCalls {
+  /** Creates one directory in an existing one; rejects with EEXIST if it exists. */
+  readonly make: (directory: string) => Promise<unknown>;
+  readonly sync: (directory: string) => Promise<void>;
+}
 
-export async function makeDirectory(directory: string, makeOne: MakeOne = (path) => mkdir(path)): Promise<void> {
-  const makeUnlessThere = (): Promise<unknown> =>
-    makeOne(directory).catch((error: unknown) => {
+const ON_DISK: DirectoryCalls = { make: (path) => mkdir(path), sync: (path) => syncFile(path, 'all') };
+
+export async function makeDirectory(path: string, calls: DirectoryCalls = ON_DISK): Promise<void> {
+  const directory = resolve(path);
+  const parent = dirname(directory);
+  const makeUnlessPresent = (): Promise<unknown> =>
+    calls.make(directory).catch((error: unknown) => {
       // The path may also be a file: the first use of the directory reports that.
       if (codeOf(error) !== 'EEXIST') throw error;
     });
   try {
-    await makeUnlessThere();
+    await makeUnlessPresent();
   } catch (error) {
-    const parent = dirname(directory);
     if (codeOf(error) !== 'ENOENT' || parent === directory) throw error;
-    await makeDirectory(parent, makeOne);
-    await makeUnlessThere();
+    await makeDirectory(parent, calls);
+    await makeUnlessPresent();
   }
+  // Also if it existed: its creator may have been killed before the sync.
+  await calls.sync(parent).catch((error: unknown) => {
+    // A parent that this user may not read cannot be synced, and belongs to whoever set up the machine.
+    if (codeOf(error) !== 'EACCES') throw error;
+  });
 }

@@ -10,7 +10,10 @@
  *        that unsynced writes may also be lost from the middle when the machine (not the process) dies;
  *   KV4  when write(…, {sync: true}) returns, that write is on disk; when sync() returns, so is
  *        everything written before it was called;
- *   KV5  after close(), every call is refused with a StoreError of kind 'closed'.
+ *   KV5  after close(), every call is refused with a StoreError of kind 'closed';
+ *   KV6  after a write or sync has failed, every later write and sync fails until the store is opened again. Unsynced
+ *        writes may be missing then, as after a power loss (failure-latch.ts);
+ *   KV7  a read that cannot access some of its range fails; it never skips entries.
  */
 
 export type StoreOperation =

@@ -11,6 +11,11 @@ import type { Entry } from './types.js';
 const DELETION = 0;
 const PUT = 1;
 const OPERATIONS_AT = 12;
+const LOG_NUMBER = 2;
+/** Level, number. */
+const DELETED_TABLE = 6;
+/** Level, number, size, smallest key, largest key. */
+const NEW_TABLE = 7;
 
 /** What the write puts, in its order. Undefined for what this is not. */
 export function putsOf(record: Buffer): Entry[] | undefined {
@@ -25,19 +30,36 @@ export function putsOf(record: Buffer): Entry[] | undefined {
   return reader.hasFailed ? undefined : puts;
 }
 
-/** The number of the write-ahead file that the changes of a MANIFEST end with; undefined where they cannot be read. */
-export function logNumberOf(changes: readonly Buffer[]): number | undefined {
-  let found: number | undefined;
+/** The files that a MANIFEST names after all its changes. */
+export interface ManifestFiles {
+  /** The oldest write-ahead file that is still needed. */
+  readonly logNumber: number;
+  /** Sizes by file number. */
+  readonly tables: ReadonlyMap<number, number>;
+}
+
+/** Undefined if the changes cannot be parsed. */
+export function filesOf(changes: readonly Buffer[]): ManifestFiles | undefined {
+  let logNumber = 0;
+  const tables = new Map<number, number>();
   for (const change of changes) {
     const reader = new Reader(change, 0);
     while (!reader.isDone) {
       const tag = reader.varint();
-      if (tag === 2) found = reader.varint();
-      else if (!skip(reader, tag)) return undefined;
+      if (tag === LOG_NUMBER) logNumber = reader.varint();
+      else if (tag === DELETED_TABLE || tag === NEW_TABLE) {
+        const [, number] = [reader.varint(), reader.varint()];
+        // A change lists deletions first, so a table that only moves to another level is kept.
+        tables.delete(number);
+        if (tag === DELETED_TABLE) continue;
+        tables.set(number, reader.varint());
+        reader.bytes();
+        reader.bytes();
+      } else if (!skip(reader, tag)) return undefined;
     }
     if (reader.hasFailed) return undefined;
   }
-  return found;
+  return { logNumber, tables };
 }
 
 /** Passes over a field; false for a tag that is not known. */
@@ -53,15 +75,6 @@ function skip(reader: Reader, tag: number): boolean {
       return true;
     case 5: // compaction pointer: level, key
       reader.varint();
-      reader.bytes();
-      return true;
-    case 6: // deleted file: level, number
-      reader.varint();
-      reader.varint();
-      return true;
-    case 7: // new file: level, number, size, smallest key, largest key
-      for (let numbers = 0; numbers < 3; numbers++) reader.varint();
-      reader.bytes();
       reader.bytes();
       return true;
     default:

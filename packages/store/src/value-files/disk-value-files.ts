@@ -28,12 +28,14 @@ export class DiskValueFiles implements ValueFiles {
   }
 
   async create(name: string): Promise<ValueFile> {
+    const path = join(this.location, name);
+    let file: FileHandle | undefined;
     try {
-      const path = join(this.location, name);
-      const file = await open(path, SYNCED | constants.O_CREAT | constants.O_EXCL, 0o600);
+      file = await open(path, SYNCED | constants.O_CREAT | constants.O_EXCL, 0o600);
       await syncFile(this.location, 'all');
       return new DiskValueFile(path, file);
     } catch (error) {
+      await file?.close().catch(() => undefined);
       throw toStoreError(error, this.location);
     }
   }
@@ -71,55 +73,67 @@ export class DiskValueFiles implements ValueFiles {
   }
 }
 
+/** Every error leaves as a StoreError, which is what takes a replica offline. */
 class DiskValueFile implements ValueFile {
   /** For writes that are not synced at once. */
   #plain: FileHandle | undefined;
   #hasUnsynced = false;
+  /**
+   * Descriptors for synced writes. Linux reports a writeback error once per descriptor, so of two concurrent writes on
+   * one descriptor, the write whose data was lost might succeed. Each write in flight therefore has its own.
+   */
+  readonly #all: FileHandle[];
+  readonly #idle: FileHandle[];
 
   constructor(
     private readonly path: string,
     private readonly file: FileHandle,
-  ) {}
-
-  async size(): Promise<number> {
-    return (await this.file.stat()).size;
+  ) {
+    this.#all = [file];
+    this.#idle = [file];
   }
 
-  async write(bytes: readonly Uint8Array[], position: number, { sync }: { readonly sync: boolean }): Promise<void> {
-    try {
-      const syncsItself = sync && SYNCS_ITSELF && !this.#hasUnsynced;
-      if (!syncsItself) this.#hasUnsynced = true;
-      await writeAll((syncsItself ? this.file : await this.#unsynced()).fd, bytes, position);
-      if (sync && !syncsItself) await this.sync();
-    } catch (error) {
-      throw toStoreError(error, this.path);
-    }
+  size(): Promise<number> {
+    return this.#guard(async () => (await this.file.stat()).size);
   }
 
-  async sync(): Promise<void> {
-    if (!this.#hasUnsynced) return;
-    try {
+  write(bytes: readonly Uint8Array[], position: number, { sync }: { readonly sync: boolean }): Promise<void> {
+    return this.#guard(async () => {
+      if (sync && SYNCS_ITSELF && !this.#hasUnsynced) {
+        const handle = this.#idle.pop() ?? (await this.#openAgain(SYNCED));
+        return writeAll(handle.fd, bytes, position).finally(() => this.#idle.push(handle));
+      }
+      this.#hasUnsynced = true;
+      const handle = SYNCS_ITSELF ? (this.#plain ??= await this.#openAgain(PLAIN)) : this.file;
+      await writeAll(handle.fd, bytes, position);
+      if (sync) await this.sync();
+    });
+  }
+
+  sync(): Promise<void> {
+    return this.#guard(async () => {
+      if (!this.#hasUnsynced) return;
       await datasync(this.file.fd);
-    } catch (error) {
-      throw toStoreError(error, this.path);
-    }
-    this.#hasUnsynced = false;
+      this.#hasUnsynced = false;
+    });
   }
 
-  async truncate(size: number): Promise<void> {
+  truncate(size: number): Promise<void> {
     this.#hasUnsynced = true;
-    await this.file.truncate(size);
+    return this.#guard(() => this.file.truncate(size));
   }
 
-  async read(position: number, length: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafeSlow(length);
-    let done = 0;
-    while (done < length) {
-      const { bytesRead } = await this.file.read(bytes, done, length - done, position + done);
-      if (bytesRead === 0) break;
-      done += bytesRead;
-    }
-    return bytes.subarray(0, done);
+  read(position: number, length: number): Promise<Buffer> {
+    return this.#guard(async () => {
+      const bytes = Buffer.allocUnsafeSlow(length);
+      let done = 0;
+      while (done < length) {
+        const { bytesRead } = await this.file.read(bytes, done, length - done, position + done);
+        if (bytesRead === 0) break;
+        done += bytesRead;
+      }
+      return bytes.subarray(0, done);
+    });
   }
 
   async readParts(parts: readonly Part[]): Promise<Buffer> {
@@ -134,20 +148,28 @@ class DiskValueFile implements ValueFile {
       filled += length;
       end = position + length;
     }
-    if ((await this.file.readv(targets, start)).bytesRead === end - start) return bytes;
+    const { bytesRead } = await this.#guard(() => this.file.readv(targets, start));
+    if (bytesRead === end - start) return bytes;
     // The file is too short, or the system takes fewer buffers in one call.
     return Buffer.concat(await Promise.all(runs.map(({ position, length }) => this.read(position, length))));
   }
 
-  async close(): Promise<void> {
-    await this.#plain?.close();
-    await this.file.close();
+  close(): Promise<void> {
+    return this.#guard(async () => void (await Promise.all(this.#all.map((handle) => handle.close()))));
   }
 
-  async #unsynced(): Promise<FileHandle> {
-    if (!SYNCS_ITSELF) return this.file;
-    this.#plain ??= await open(this.path, PLAIN);
-    return this.#plain;
+  async #openAgain(flags: number): Promise<FileHandle> {
+    const handle = await open(this.path, flags);
+    this.#all.push(handle);
+    return handle;
+  }
+
+  async #guard<T>(call: () => Promise<T>): Promise<T> {
+    try {
+      return await call();
+    } catch (error) {
+      throw toStoreError(error, this.path);
+    }
   }
 }
 

@@ -15,7 +15,8 @@
 import { crc32c } from '@node-rs/crc32';
 import type { StoreOperation } from '../types.js';
 
-const MAGIC = 0x425646;
+export const MAGIC_BYTES = Buffer.from('BVF');
+const MAGIC = MAGIC_BYTES.readUIntBE(0, 3);
 const WRITE = 1;
 const END = 2;
 const CRC_AT = 4;
@@ -131,42 +132,7 @@ export function frameAt(content: Buffer, position: number, offset = 0): WriteFra
   return { kind: 'write', position, end, synced, values, isIntact };
 }
 
-export interface FoundWrites {
-  readonly writes: readonly WriteFrame[];
-  /** Behind the last whole write. */
-  readonly end: number;
-  /** Where something that was on disk is not what was written. */
-  readonly damagedAt: number | undefined;
-}
-
-/**
- * The writes of a file that has no end. What was not on disk may be missing in any pattern when the machine has died; what
- * was, and cannot be read, is damage: a later frame tells which it is.
- */
-export function findWrites(content: Buffer): FoundWrites {
-  const found: WriteFrame[] = [];
-  const holes: number[] = [];
-  let synced = 0;
-  for (let position = 0; position < content.length; ) {
-    const frame = frameAt(content, position);
-    if (frame?.kind === 'write') {
-      found.push(frame);
-      synced = Math.max(synced, frame.synced);
-      position = frame.end;
-      continue;
-    }
-    holes.push(position);
-    position = nextFrame(content, position + 1);
-  }
-  // A damaged value that was on disk is shown as it is: its owner says what is lost. One that was not is left out.
-  const writes = found.filter((frame) => frame.isIntact || (frame.end <= content.length && frame.position < synced));
-  return { writes, end: writes.at(-1)?.end ?? 0, damagedAt: holes.find((position) => position < synced) };
-}
-
-function nextFrame(content: Buffer, from: number): number {
-  const magic = Buffer.of(MAGIC >> 16, (MAGIC >> 8) & 0xff, MAGIC & 0xff);
-  for (let at = content.indexOf(magic, from); at !== -1; at = content.indexOf(magic, at + 1)) {
-    if (frameAt(content, at) !== undefined) return at;
-  }
-  return content.length;
+/** The size that the head at the start of `content` claims to have; undefined if no frame starts there. */
+export function headBytesAt(content: Buffer): number | undefined {
+  return content.length < VALUES_AT || content.readUIntBE(0, 3) !== MAGIC ? undefined : content.readUInt32BE(LENGTH_AT);
 }

@@ -5,41 +5,65 @@ import type { ValueFile, ValueFiles } from '../types.js';
 
 const PAGE_BYTES = 512;
 
-/** What survives those who have the file open. */
+/** A file in the page cache and on disk. It outlives those who have it open. */
 export class MemoryFile {
+  /** What a process reads. */
   content: Buffer = Buffer.alloc(0);
-  synced = 0;
+  #durable: Buffer = Buffer.alloc(0);
+  /** Ranges that the next sync writes. */
+  #dirty: (readonly [from: number, to: number])[] = [];
 
   put(bytes: Buffer, position: number): void {
-    const grown = Buffer.alloc(Math.max(this.content.length, position + bytes.length));
-    this.content.copy(grown);
-    bytes.copy(grown, position);
-    this.content = grown;
-    this.synced = Math.min(this.synced, position);
+    this.content = resized(this.content, Math.max(this.content.length, position + bytes.length));
+    bytes.copy(this.content, position);
+    this.#dirty.push([position, position + bytes.length]);
   }
 
   truncate(size: number): void {
     this.content = this.content.subarray(0, size);
-    this.synced = Math.min(this.synced, size);
+    this.#durable = this.#durable.subarray(0, size);
+  }
+
+  sync(): void {
+    this.#writeBack(this.content.length, () => true);
+  }
+
+  /** As on Linux: the dirty pages become clean without being written. Reads still return them. */
+  failSync(): void {
+    this.#dirty = [];
   }
 
   copy(): MemoryFile {
     const copy = new MemoryFile();
     copy.content = this.content;
-    copy.synced = this.content.length;
+    copy.#durable = this.content;
     return copy;
   }
 
-  /** Any part of what was not synced survives; with `holes` any of its pages, and zeros in place of others. */
+  /** A prefix of the unsynced data survives; with `holes`, any of its pages. */
   crash(random?: Random, { holes = false }: { readonly holes?: boolean } = {}): void {
-    const loose = this.content.length - this.synced;
-    const kept = Buffer.from(this.content.subarray(0, this.synced + (random?.below(loose + 1) ?? 0)));
-    for (let at = this.synced; holes && random !== undefined && at < kept.length; at += PAGE_BYTES) {
-      if (random.below(2) === 0) kept.fill(0, at, Math.min(kept.length, at + PAGE_BYTES));
-    }
-    this.content = kept;
-    this.synced = kept.length;
+    const size = this.#durable.length + (random?.below(this.content.length - this.#durable.length + 1) ?? 0);
+    this.#writeBack(size, () => random !== undefined && (!holes || random.below(2) === 1));
+    this.content = this.#durable;
   }
+
+  #writeBack(size: number, isWritten: () => boolean): void {
+    this.#durable = resized(this.#durable, size);
+    for (const [from, to] of this.#dirty) {
+      const end = Math.min(to, size);
+      for (let at = from; at < end; at += PAGE_BYTES) {
+        if (isWritten()) this.content.copy(this.#durable, at, at, Math.min(end, at + PAGE_BYTES));
+      }
+    }
+    this.#dirty = [];
+  }
+}
+
+/** Always a copy: buffers are shared between copies of a file. */
+function resized(bytes: Buffer, size: number): Buffer {
+  const copy = Buffer.alloc(size);
+  bytes.copy(copy);
+  return copy;
 }
 
 /** Runs a change of the disk as its store does: it may fail, or wait. */
@@ -70,10 +94,10 @@ export class MemoryValueFiles implements ValueFiles {
         const copy = Buffer.concat(bytes);
         return change(() => {
           file.put(copy, position);
-          if (sync) file.synced = file.content.length;
+          if (sync) file.sync();
         });
       },
-      sync: () => change(() => void (file.synced = file.content.length)),
+      sync: () => change(() => file.sync()),
       truncate: (size) => change(() => file.truncate(size)),
       read: async (position, length) => Buffer.from(file.content.subarray(position, position + length)),
       close: async () => undefined,

@@ -7,9 +7,13 @@
  *   V2  recovery restores no key that was changed or deleted since: before a write touches keys of the file that is
  *       written to, the database is synced and the file ended;
  *   V3  only the last file may be without an end;
- *   V4  a file goes once nothing on disk leads to it.
+ *   V4  a file goes once nothing on disk leads to it;
+ *   V5  before an append to a file counts as synced, the database has a synced pointer to the file, so its loss is noticed;
+ *   V6  a file's content is synced before its end is written. After a failed write or sync, it gets no end.
  * Other values stay in the database, those that compaction writes too: it would otherwise leave gaps in files.
  */
+import { StoreError } from '../errors.js';
+import { FailureLatch } from '../failure-latch.js';
 import { copyOf, sizeOf } from '../operations.js';
 import type {
   Entry,
@@ -26,6 +30,7 @@ import type { Put } from './frames.js';
 import { nameOf } from './names.js';
 import type { ValueFileName } from './names.js';
 import { LateEntries } from './late-entries.js';
+import { LostValues } from './lost-values.js';
 import { encodeLiteral, encodePointer, pointerOf } from './pointers.js';
 import { ValueReader } from './value-reader.js';
 
@@ -50,6 +55,8 @@ interface Current {
   synced: number;
   /** Values in it that the database leads to. */
   count: number;
+  /** The database has a pointer to it on disk. */
+  isReferenced: boolean;
 }
 
 export interface ValueFileStoreParts {
@@ -80,7 +87,7 @@ export class ValueFileStore implements KeyValueStore {
   #turns: Promise<unknown> = Promise.resolve();
   /** Resolves once no append is on its way to the file. */
   #written: Promise<void> = Promise.resolve();
-  #failure: Error | undefined;
+  readonly #latch = new FailureLatch();
   /** Writes to the database alone that were not synced, and those of them that were since. */
   #unsynced = 1;
   #syncedOfThem = 0;
@@ -99,7 +106,7 @@ export class ValueFileStore implements KeyValueStore {
   constructor(private readonly parts: ValueFileStoreParts) {
     this.location = parts.location;
     this.#store = parts.store;
-    this.#late = new LateEntries(parts.store, (error) => this.#fail(error));
+    this.#late = new LateEntries(parts.store, (error) => this.#latch.fail(error));
     this.#names = [...parts.names];
     this.#unseen = new Set(parts.names.map(({ number }) => number));
     this.#nextNumber = (parts.names.at(-1)?.number ?? 0) + 1;
@@ -110,7 +117,9 @@ export class ValueFileStore implements KeyValueStore {
     return this.#reader.during(async () => {
       await this.#late.written();
       const stored = await this.#store.get(key);
-      return stored === undefined ? undefined : this.#reader.value(stored);
+      return stored === undefined
+        ? undefined
+        : (await this.#load([{ key: Buffer.from(key), value: stored }]))[0]?.value;
     });
   }
 
@@ -124,7 +133,7 @@ export class ValueFileStore implements KeyValueStore {
     if (options.keysOnly === true) return this.#store.readChunk(options);
     if (this.#names.length === 0) {
       const { entries, done } = await this.#store.readChunk(options);
-      return { entries: await this.#reader.load(entries), done };
+      return { entries: await this.#load(entries), done };
     }
     for await (const chunk of this.#chunks(options)) return chunk;
     return { entries: [], done: true };
@@ -152,6 +161,7 @@ export class ValueFileStore implements KeyValueStore {
   sync(): Promise<void> {
     return this.#inTurn(async () => {
       await this.#syncFile();
+      this.#latch.check();
       await this.#syncDatabase();
     });
   }
@@ -189,7 +199,11 @@ export class ValueFileStore implements KeyValueStore {
   async #close(): Promise<void> {
     await this.#compacting;
     try {
-      await this.#inTurn(() => this.#endFile());
+      await this.#inTurn(async () => {
+        await this.#written;
+        // The failure has been reported, and the next open recovers the file.
+        if (!this.#latch.hasFailed) await this.#endFile();
+      });
     } finally {
       await this.#reader.close();
       await this.#store.close();
@@ -212,7 +226,7 @@ export class ValueFileStore implements KeyValueStore {
   }
 
   async #begin(puts: readonly Put[], sync: boolean): Promise<{ readonly written: Promise<void> }> {
-    if (this.#failure !== undefined) throw this.#failure;
+    this.#latch.check();
     try {
       if (this.#beginsStretch || (this.#current?.end ?? 0) >= MAX_FILE_BYTES) await this.#endFile();
       this.#beginsStretch = false;
@@ -223,7 +237,7 @@ export class ValueFileStore implements KeyValueStore {
       if (!sync) await written;
       return { written };
     } catch (error) {
-      this.#fail(error);
+      this.#latch.fail(error);
       throw error;
     }
   }
@@ -237,22 +251,13 @@ export class ValueFileStore implements KeyValueStore {
     current.end += head.length;
     const places = puts.map((put) => this.#place(put, current));
     const { end } = current;
-    try {
-      await current.file.write(pieces, position, { sync });
-    } catch (error) {
-      // What is behind half a write could not be read.
-      this.#fail(error);
-      throw error;
-    }
+    await this.#latch.run(() => current.file.write(pieces, position, { sync }));
     await before;
-    if (this.#failure !== undefined) throw this.#failure;
+    this.#latch.check();
     this.#late.add(places);
-    if (sync) current.synced = end;
-  }
-
-  /** Nothing more is written until the store is opened again. */
-  #fail(error: unknown): void {
-    this.#failure ??= error instanceof Error ? error : new Error(String(error));
+    if (!sync) return;
+    current.synced = end;
+    await this.#reference(current);
   }
 
   #place({ type, key, value }: Put, current: Current): Put {
@@ -269,19 +274,19 @@ export class ValueFileStore implements KeyValueStore {
     this.#nextNumber++;
     this.#names.push(name);
     this.#reader.add(name, file);
-    this.#current = { name, file, end: 0, synced: 0, count: 0 };
+    this.#current = { name, file, end: 0, synced: 0, count: 0, isReferenced: false };
     return this.#current;
   }
 
   async #endFile(): Promise<void> {
     await this.#written;
     const current = this.#current;
-    if (current === undefined || this.#failure !== undefined) return;
-    await this.#late.written();
-    const unsynced = this.#unsynced;
-    await this.#store.sync();
-    this.#syncedOfThem = unsynced;
-    await current.file.write([encodeEnd(current.end, current.count)], current.end, { sync: true });
+    if (current === undefined) return;
+    await this.#latch.run(async () => {
+      if (current.synced < current.end) await current.file.sync();
+      await this.#syncPointers();
+      await current.file.write([encodeEnd(current.end, current.count)], current.end, { sync: true });
+    });
     this.#current = undefined;
     this.#reader.written(current.name.number);
   }
@@ -290,8 +295,23 @@ export class ValueFileStore implements KeyValueStore {
     await this.#written;
     const current = this.#current;
     if (current === undefined || current.synced === current.end) return;
-    await current.file.sync();
+    await this.#latch.run(() => current.file.sync());
     current.synced = current.end;
+    await this.#reference(current);
+  }
+
+  /** V5. */
+  async #reference(current: Current): Promise<void> {
+    if (current.isReferenced || current.count === 0) return;
+    await this.#latch.run(() => this.#syncPointers());
+    current.isReferenced = true;
+  }
+
+  async #syncPointers(): Promise<void> {
+    await this.#late.written();
+    const unsynced = this.#unsynced;
+    await this.#store.sync();
+    this.#syncedOfThem = unsynced;
   }
 
   /** LevelDB need not sync what the current file has. */
@@ -315,6 +335,7 @@ export class ValueFileStore implements KeyValueStore {
   // --- other writes ---
 
   async #writeToDatabase(operations: readonly StoreOperation[], { sync }: WriteOptions): Promise<void> {
+    this.#latch.check();
     if (sync === 'this') return this.#store.write(operations, { sync });
     if (sync === false) return this.#store.write(operations, { sync }).finally(() => this.#unsynced++);
     const unsynced = this.#unsynced;
@@ -414,7 +435,7 @@ export class ValueFileStore implements KeyValueStore {
       const range: KeyRange = { ...own, gte: from };
       from = await this.#exclusively(async () => {
         const { entries, next } = await this.#nextPointers(number, range);
-        const loaded = await this.#reader.load(entries);
+        const loaded = await this.#load(entries);
         const puts = loaded.map(({ key, value }) => withLiteral({ type: 'put', key, value }));
         if (puts.length > 0) await this.#store.write(puts, { sync: false });
         return next;
@@ -455,6 +476,18 @@ export class ValueFileStore implements KeyValueStore {
 
   // --- reads ---
 
+  /** If values are missing, the error names the whole range of keys that has lost them. */
+  async #load(entries: readonly Entry[]): Promise<Entry[]> {
+    try {
+      return await this.#reader.load(entries);
+    } catch (error) {
+      const [first, ...others] = entries.map(({ key }) => key).sort(Buffer.compare);
+      if (!(error instanceof StoreError) || error.kind !== 'corrupt' || first === undefined) throw error;
+      const lost = new LostValues(this.#store, this.parts.files, this.#names, this.location);
+      throw (await lost.describe(first, others.at(-1) ?? first).catch(() => undefined)) ?? error;
+    }
+  }
+
   async *#chunks(options: ReadOptions): AsyncGenerator<{ readonly entries: Entry[]; readonly done: boolean }> {
     const { chunkBytes } = options;
     const chunkEntries = Math.min(MAX_CHUNK_ENTRIES, Math.max(2, Math.ceil(chunkBytes / this.#typicalBytes) + 1));
@@ -468,7 +501,7 @@ export class ValueFileStore implements KeyValueStore {
           // What crosses the limit would often be read from its file for nothing.
           if (entries.length > 0 && bytes + size > chunkBytes) {
             this.#typicalBytes = Math.max(64, (this.#typicalBytes + bytes / entries.length) / 2);
-            yield { entries: await this.#reader.load(entries), done: false };
+            yield { entries: await this.#load(entries), done: false };
             entries = [];
             bytes = 0;
           }
@@ -476,7 +509,7 @@ export class ValueFileStore implements KeyValueStore {
           bytes += size;
         }
       }
-      if (entries.length > 0) yield { entries: await this.#reader.load(entries), done: true };
+      if (entries.length > 0) yield { entries: await this.#load(entries), done: true };
     } finally {
       end();
     }

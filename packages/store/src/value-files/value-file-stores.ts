@@ -1,9 +1,11 @@
 /** Stores that keep large values in files beside them (value-file-store.ts), over stores that cannot. */
+import { ConcurrencyLimit } from '@barnabas/common';
 import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory, ValueFiles } from '../types.js';
 import { levelStoreFactory } from '../level-store-factory.js';
+import { LostValues } from './lost-values.js';
 import { parseNames } from './names.js';
 import type { ValueFileName } from './names.js';
-import { dropLost, hasEnd, recoverLast } from './recovery.js';
+import { hasEnd, recoverLast, rewriteEnd } from './recovery.js';
 import { ValueFileStore } from './value-file-store.js';
 
 export interface ValueFileOptions {
@@ -15,9 +17,14 @@ export interface ValueFileOptions {
 
 /** Smaller values of an append stay in the database. */
 const MIN_VALUE_BYTES = 256;
+/** Opening a store reads its write-ahead files into memory. */
+const MAX_CONCURRENT_OPENS = 8;
 
 export class ValueFileStores implements StoreFactory {
   readonly #minValueBytes: number;
+  readonly #opens = new ConcurrencyLimit(MAX_CONCURRENT_OPENS);
+  /** Stores whose files were checked at an earlier open. A busy broker closes and reopens stores all the time. */
+  readonly #checked = new Set<string>();
 
   constructor(
     private readonly factory: StoreFactory,
@@ -28,8 +35,9 @@ export class ValueFileStores implements StoreFactory {
 
   async open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
     const files = this.factory.valueFiles?.(location);
-    if (files === undefined) return this.factory.open(location, options);
-    return this.#open(location, files, options, false);
+    return this.#opens.run(() =>
+      files === undefined ? this.factory.open(location, options) : this.#open(location, files, options, false),
+    );
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
@@ -56,6 +64,7 @@ export class ValueFileStores implements StoreFactory {
   }
 
   destroy(location: string): Promise<void> {
+    this.#checked.delete(location);
     return this.factory.destroy(location);
   }
 
@@ -66,7 +75,7 @@ export class ValueFileStores implements StoreFactory {
     await (await this.#open(location, files, {}, true)).close();
     const store = await this.factory.open(location);
     try {
-      await dropLost(store, files, parseNames(await files.list()));
+      await new LostValues(store, files, parseNames(await files.list()), location).drop();
     } finally {
       await store.close();
     }
@@ -77,6 +86,7 @@ export class ValueFileStores implements StoreFactory {
   }
 
   rename(from: string, to: string): Promise<void> {
+    this.#checked.delete(from);
     return this.factory.rename(from, to);
   }
 
@@ -112,6 +122,9 @@ export class ValueFileStores implements StoreFactory {
     try {
       if (isBehind)
         await recoverLast(store, files, last, { location, minValueBytes: this.#minValueBytes, acceptsLoss });
+      else if (last !== undefined) await rewriteEnd(files, last);
+      if (!acceptsLoss && !this.#checked.has(location)) await new LostValues(store, files, names, location).check();
+      this.#checked.add(location);
       return this.#over(store, files, location, names, this.options.isAllowed);
     } catch (error) {
       await store.close();

@@ -8,7 +8,8 @@ import * as fc from 'fast-check';
 import { levelStoreFactory, MemoryStoreFactory, StoreError, ValueFileStores } from '../index.js';
 import type { DiskSpace, KeyValueStore, StoreFactory, StoreOperation } from '../index.js';
 import { DiskValueFiles } from './disk-value-files.js';
-import { encodeEnd, encodeWrite, findWrites, frameAt } from './frames.js';
+import { findWrites } from './file-scan.js';
+import { encodeEnd, encodeWrite, frameAt } from './frames.js';
 
 const keyOf = (key: number): Buffer => Buffer.from(String(key).padStart(6, '0'));
 const put = (key: number, value: string): StoreOperation => ({
@@ -38,6 +39,18 @@ describe('frames', () => {
   const second = write(['four'], first.length, first.length);
   const third = write(['five'], first.length + second.length, first.length);
   const all = Buffer.concat([first, second, third]);
+  const scan = (content: Buffer, windowBytes = 7) => {
+    const read = async (position: number, length: number) => content.subarray(position, position + length);
+    return findWrites({ size: async () => content.length, read }, 5, windowBytes);
+  };
+
+  test('are found alike through windows of any size, wherever the file is damaged', async () => {
+    for (let at = 0; at < all.length; at++) {
+      const damaged = Buffer.from(all).fill(0, at, Math.min(all.length, at + 3));
+      const whole = await scan(damaged, all.length);
+      for (const windowBytes of [0, 1, 40]) expect(await scan(damaged, windowBytes)).toEqual(whole);
+    }
+  });
 
   test('are read as they were written, and only in their place', () => {
     const frame = frameAt(all, first.length);
@@ -53,27 +66,27 @@ describe('frames', () => {
     expect(frameAt(end, 0, all.length)).toMatchObject({ kind: 'end', count: 7 });
   });
 
-  test('a torn last write is none', () => {
+  test('a torn last write is none', async () => {
     for (let length = first.length; length < first.length + second.length; length++) {
-      const found = findWrites(all.subarray(0, length));
+      const found = await scan(all.subarray(0, length));
       expect(found).toMatchObject({ end: first.length, damagedAt: undefined });
       expect(found.writes).toHaveLength(1);
     }
   });
 
-  test('what was on disk and cannot be read is damage; what was not is missing', () => {
+  test('what was on disk and cannot be read is damage; what was not is missing', async () => {
     const flip = (at: number): Buffer => {
       const copy = Buffer.from(all);
       copy[at] = (copy[at] ?? 0) ^ 1;
       return copy;
     };
-    expect(findWrites(flip(5))).toMatchObject({ damagedAt: 0 });
+    expect(await scan(flip(5))).toMatchObject({ damagedAt: 0 });
     // In a value: its owner sees it.
-    expect(findWrites(flip(first.length - 1))).toMatchObject({ damagedAt: undefined, end: all.length });
-    expect(findWrites(flip(first.length - 1)).writes).toHaveLength(3);
-    expect(findWrites(flip(first.length + 5))).toMatchObject({ damagedAt: undefined, end: all.length });
-    expect(findWrites(flip(first.length + 5)).writes).toHaveLength(2);
-    expect(findWrites(flip(first.length + second.length - 1)).writes).toHaveLength(2);
+    expect(await scan(flip(first.length - 1))).toMatchObject({ damagedAt: undefined, end: all.length });
+    expect((await scan(flip(first.length - 1))).writes).toHaveLength(3);
+    expect(await scan(flip(first.length + 5))).toMatchObject({ damagedAt: undefined, end: all.length });
+    expect((await scan(flip(first.length + 5))).writes).toHaveLength(2);
+    expect((await scan(flip(first.length + second.length - 1))).writes).toHaveLength(2);
   });
 });
 
@@ -299,24 +312,29 @@ describe('on disk', () => {
     expect(await contentOf(store)).toEqual(values(0, 8));
   });
 
-  test('an append waits for its file alone, and nothing is lost with a database that refuses entries', async () => {
+  test('only the first append to a file waits for the database, and nothing is lost with a database that refuses entries', async () => {
     await store.close();
+    let isRefusing = false;
     const refusing: StoreFactory = {
       ...levelStoreFactory,
       async open(location, options) {
         const database = await levelStoreFactory.open(location, options);
-        database.write = () => Promise.reject(new StoreError('io', 'no room', location));
+        const write = database.write.bind(database);
+        database.write = (...args) =>
+          isRefusing ? Promise.reject(new StoreError('io', 'no room', location)) : write(...args);
         return database;
       },
     };
     store = await over(refusing).open(join(root, 's'));
-    for (let key = 0; key < 64; key++) await append(key, key + 1);
+    await append(0, 1);
+    isRefusing = true;
+    for (let key = 1; key <= 64; key++) await append(key, key + 1);
     expect(store.getSync(keyOf(7))?.toString()).toBe(large('v7'));
     await expect(store.get(keyOf(7))).rejects.toThrow('no room');
-    await expect(append(64, 65)).rejects.toThrow('no room');
+    await expect(append(65, 66)).rejects.toThrow('no room');
     await store.close();
     store = await stores.open(join(root, 's'));
-    expect(await contentOf(store)).toEqual(values(0, 64));
+    expect(await contentOf(store)).toEqual(values(0, 65));
   });
 
   test('a missing file is damage, and says so', async () => {

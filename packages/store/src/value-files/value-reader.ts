@@ -10,8 +10,8 @@ import type { ValueFileName } from './names.js';
 import { literalOf, pointerOf } from './pointers.js';
 import type { Pointer } from './pointers.js';
 
-/** Files held open; those in use are not closed. */
-const MAX_OPEN_FILES = 8;
+/** Files held open, including the one that is written to. Files in use are never closed. */
+const MAX_OPEN_FILES = 3;
 /** Values this near to each other are read at once. */
 const MAX_GAP_BYTES = 16 * 1024;
 const MAX_SPAN_BYTES = 4 * 1024 * 1024;
@@ -63,7 +63,11 @@ export class ValueReader {
   /** Nothing writes to it any more. */
   written(number: number): void {
     const open = this.#open.get(number);
-    if (open !== undefined) this.#release(open);
+    if (open === undefined) return;
+    // Closed at once: most readers are served from memory, and a writer has more descriptors than a reader needs.
+    this.#open.delete(number);
+    open.isLeft = true;
+    this.#release(open);
   }
 
   /** What was in the store when `work` begins stays readable until it ends. */
@@ -83,15 +87,9 @@ export class ValueReader {
       this.#readers.delete(reader);
       if (this.#leaving.length === 0) return;
       for (const { readers } of this.#leaving) readers.delete(reader);
+      // A file that cannot be removed stays in the list: the next remove() tries again, and reports the error.
       void this.#removeUnread().catch(() => undefined);
     };
-  }
-
-  async value(stored: Buffer): Promise<Buffer> {
-    const pointer = pointerOf(stored);
-    if (pointer === undefined) return literalOf(stored);
-    const { file, position, length } = pointer;
-    return this.#use(file, async (open) => this.#whole(await open.read(position, length), pointer));
   }
 
   valueSync(stored: Buffer): Buffer {
@@ -146,12 +144,17 @@ export class ValueReader {
   async #removeUnread(): Promise<void> {
     const unread = this.#leaving.filter(({ readers }) => readers.size === 0);
     this.#leaving = this.#leaving.filter(({ readers }) => readers.size > 0);
-    for (const { name } of unread) {
+    for (const [index, { name }] of unread.entries()) {
       const open = this.#open.get(name.number);
       this.#open.delete(name.number);
       this.#names.delete(name.number);
-      await (await open?.file.catch(() => undefined))?.close();
-      await this.files.remove(name.name);
+      try {
+        await (await open?.file.catch(() => undefined))?.close();
+        await this.files.remove(name.name);
+      } catch (error) {
+        this.#leaving.push(...unread.slice(index));
+        throw error;
+      }
     }
   }
 

@@ -307,7 +307,7 @@ export class ReplicaDriver {
       return typeof value === 'number' ? value : undefined;
     };
     const lost = { fromOffset: offset('lostFrom'), toOffset: offset('lostTo') };
-    const isPassing = error.facts?.['kind'] === 'no-space';
+    const isPassing = error.facts?.['kind'] === 'no-space' || error.facts?.['kind'] === 'no-resources';
     this.#turns.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isPassing });
   }
 }
