@@ -27,14 +27,13 @@ async function keysOf(store: KeyValueStore): Promise<number[]> {
   return keys;
 }
 
-/** Intercepts the value files that a factory opens or creates. */
+/** Intercepts the value files of a memory factory, which also opens those that it creates. */
 function intercepting(factory: StoreFactory, wrap: (file: ValueFile, name: string) => ValueFile): StoreFactory {
   const valueFiles = factory.valueFiles?.bind(factory);
   factory.valueFiles = (location) => {
     const found = valueFiles?.(location);
     if (found === undefined) return undefined;
-    const [create, openFile] = [found.create.bind(found), found.open.bind(found)];
-    found.create = async (name) => wrap(await create(name), name);
+    const openFile = found.open.bind(found);
     found.open = async (name) => wrap(await openFile(name), name);
     return found;
   };
