@@ -33,12 +33,16 @@ export interface LogStartParts {
   readonly contentOf: (segment: SegmentSummary) => SegmentContent | undefined;
 }
 
-/** Segments behind the log start that end up to `sieveTo` have only records that wait for their time. */
+/** The segments from `sieveFrom` to `sieveTo` have expired, except for their delayed records. */
 export interface StartAfterRetention extends RetentionResult {
+  readonly sieveFrom: number;
   readonly sieveTo: number;
 }
 
 export class LogStart {
+  /** False until disk space below the log start has been reclaimed once: a crash may have interrupted a deletion. */
+  #isReclaimed = false;
+
   constructor(
     private readonly parts: LogStartParts,
     /** What the checkpoint surely has. */
@@ -66,12 +70,14 @@ export class LogStart {
       log.producers.expire(input.now, producerIdExpirationMs, log.transactions);
       if (isDueToClose(log.segments.active, config(), input)) await closeSegment();
       const { startOffset, sieveTo } = retainedFrom(log.view, config(), input, contentOf);
-      log.moveLogStart(startOffset);
+      if (input.isFollower !== true) log.moveLogStart(startOffset);
       // Not than it was: a deletion that waits for its turn behind this has moved it, and not yet written it down.
       if (log.logStartOffset > this.durable) await this.persist();
       const deleted = await this.#deleteSegmentsBelow();
+      await this.#reclaimOnce();
       const deletedBytes = deleted.reduce((sum, segment) => sum + segment.sizeInBytes, 0);
-      return { logStartOffset: log.logStartOffset, deletedSegments: deleted.length, deletedBytes, sieveTo };
+      const sieve = { sieveFrom: startOffset, sieveTo };
+      return { logStartOffset: log.logStartOffset, deletedSegments: deleted.length, deletedBytes, ...sieve };
     });
   }
 
@@ -80,6 +86,14 @@ export class LogStart {
     const { logStartOffset } = this.parts.state();
     await this.parts.persist();
     this.durable = logStartOffset;
+  }
+
+  async #reclaimOnce(): Promise<void> {
+    if (this.#isReclaimed) return;
+    const { closed, active } = this.parts.state().segments;
+    const { baseOffset } = closed[0] ?? active;
+    if (baseOffset > 0) await this.parts.store.use((store) => store.compactRange({ lt: keyAt(baseOffset) }));
+    this.#isReclaimed = true;
   }
 
   /** Segments that end at or below the log start: their keys go, and then their disk space. */
@@ -97,6 +111,7 @@ export class LogStart {
       await store.clear(below);
       await store.compactRange(below);
     });
+    this.#isReclaimed = true;
     return dropped;
   }
 }

@@ -63,18 +63,18 @@ export class LogState {
       logEndOffset: this.logEndOffset,
     });
     this.epochs.appended(header.partitionLeaderEpoch, header.baseOffset);
-    this.segments.active.appended(header);
+    this.segments.active.appended(header, now);
     this.producers.appended(header, now);
     this.transactions.appended(header, outcome);
   }
 
-  /** Closes the active segment; the answer is to be stored at the log end. */
-  closeSegment(): SegmentEnd {
+  /** Closes the active segment. The result lists up to `summaries` segments, and is to be stored at the log end. */
+  closeSegment(summaries = SUMMARIES): SegmentEnd {
     const timeIndex = [...this.segments.active.timeIndex.entries];
     this.segments.roll();
     const transactions = this.transactions.closeSegment(this.logEndOffset, this.#logStartOffset);
     return {
-      segments: this.segments.closed.slice(-SUMMARIES),
+      segments: this.segments.closed.slice(-summaries),
       timeIndex,
       epochs: [...this.epochs.starts],
       producers: [...this.producers.entries()],

@@ -1,14 +1,15 @@
 /**
- * Decides how much of a log's beginning may go. Pure.
+ * Decides which segments retention deletes, and when the active segment is closed. Pure.
  *
- * Whole segments only, oldest first, nothing at or above the high watermark (a follower may still
- * need it), nothing for time in a segment whose records have no timestamps. Records leave up to one
- * segment later than retention.ms and retention.bytes say, never earlier.
+ * Retention deletes whole segments, oldest first, and nothing at or above the high watermark. Records are deleted up to one
+ * segment later than retention.ms and retention.bytes specify, never earlier. A segment whose timestamps are missing or
+ * in the future ages from the time of its last append.
  *
- * A segment in which a record waits for its time holds the log start. What else may go from there on is taken out of its
- * segments (the sieve), so that one such record keeps nothing but itself.
+ * A segment with a delayed record holds the log start. Expired records after it are removed from their segments
+ * (the sieve), so a delayed record retains nothing but itself.
  */
 import type { LogConfig } from './log-config.js';
+import { firstWriteMs, lastWriteMs } from './segments.js';
 import type { ActiveSegment, SegmentSummary } from './segments.js';
 
 /** Of the local keys: what retention.ms and retention.bytes say. */
@@ -23,6 +24,8 @@ export interface RetentionView {
 export interface RetentionInput {
   readonly now: number;
   readonly highWatermark: number;
+  /** A follower takes its log start from the leader, and does the rest of retention itself. */
+  readonly isFollower?: boolean;
 }
 
 /** What was found in a segment whose largest timestamp lies ahead. */
@@ -57,28 +60,34 @@ export function retainedFrom(
   let end = logStartOffset;
   let isHeld = false;
   let bytes = view.sizeInBytes;
-  for (const [index, segment] of view.closed.entries()) {
-    const content = contentOf(segment);
-    const isAhead = segment.maxTimestamp > input.now && content === undefined;
-    // Nothing was written later than what comes next, if that has a time.
-    const latestMs = isAhead ? Math.max(0, view.closed[index + 1]?.firstTimestamp ?? 0) : segment.maxTimestamp;
-    const written = { maxTimestamp: content?.latestMs ?? latestMs };
-    const isOver = isEmptied(segment) || isExpired(written, config, input.now) || isSurplus(segment, config, bytes);
-    if (segment.endOffset > end && isOver && isAhead && segment.endOffset <= input.highWatermark) {
-      return { startOffset: start, sieveTo: end, unknown: segment };
+  for (const segment of view.closed) {
+    if (segment.endOffset > end) {
+      if (segment.endOffset > input.highWatermark) break;
+      const content = contentOf(segment);
+      const hasLimit = config.retentionMs !== -1 || isSurplus(segment, config, bytes);
+      if (hasLimit && segment.maxTimestamp > input.now && content === undefined) {
+        return { startOffset: start, sieveTo: end, unknown: segment };
+      }
+      const writtenMs = lastWriteMs({ ...segment, maxTimestamp: content?.latestMs ?? segment.maxTimestamp }, input.now);
+      const isOld = isExpired(writtenMs, config.retentionMs, input.now);
+      if (!isOld && !isEmptied(segment) && !isSurplus(segment, config, bytes)) {
+        // A segment of markers or empty batches is deleted together with the next one that expires.
+        if (segment.recordCount !== 0) break;
+        bytes -= segment.sizeInBytes;
+        continue;
+      }
     }
-    if (segment.endOffset > end && (!isOver || segment.endOffset > input.highWatermark)) break;
     bytes -= segment.sizeInBytes;
     end = Math.max(end, segment.endOffset);
-    isHeld ||= segment.endOffset > start && (content?.keptUntilMs ?? -1) > input.now;
+    isHeld ||= segment.endOffset > start && (contentOf(segment)?.keptUntilMs ?? -1) > input.now;
     if (!isHeld) start = end;
   }
   return { startOffset: start, sieveTo: end, unknown: undefined };
 }
 
-/** All its records have been taken out. */
-export function isEmptied({ firstTimestamp, maxTimestamp }: SegmentSummary): boolean {
-  return firstTimestamp !== -1 && maxTimestamp === -1;
+/** The segment had records, and compaction or the sieve has removed all of them. */
+export function isEmptied({ firstTimestamp, maxTimestamp, recordCount = 0 }: SegmentSummary): boolean {
+  return firstTimestamp !== -1 && maxTimestamp === -1 && recordCount === 0;
 }
 
 /** Where the batches on this disk begin once those have gone that are in a remote store too. */
@@ -91,11 +100,11 @@ export function localRetainedFrom(
 ): number {
   let start = localStartOffset;
   let bytes = localBytes;
-  for (const [index, { endOffset, maxTimestamp, sizeInBytes }] of closed.entries()) {
+  for (const segment of closed) {
+    const { endOffset, sizeInBytes } = segment;
     if (endOffset <= start) continue;
-    // Records that wait for their time are read from the remote store as well as others.
-    const writtenMs = maxTimestamp > input.now ? (closed[index + 1]?.firstTimestamp ?? -1) : maxTimestamp;
-    const isOld = localRetentionMs >= 0 && writtenMs !== -1 && input.now - writtenMs > localRetentionMs;
+    // Delayed records can be read from tiered storage like any others.
+    const isOld = isExpired(lastWriteMs(segment, input.now), localRetentionMs, input.now);
     const isSurplus = localRetentionBytes >= 0 && bytes - sizeInBytes >= localRetentionBytes;
     if ((!isOld && !isSurplus) || endOffset > input.highWatermark) break;
     bytes -= sizeInBytes;
@@ -107,10 +116,15 @@ export function localRetainedFrom(
 /** Whether the active segment is to be closed, because it is old or so that it may go as a whole. */
 export function isDueToClose(active: ActiveSegment, config: LogConfig, input: RetentionInput): boolean {
   if (active.isEmpty) return false;
-  if (active.firstTimestamp !== -1 && input.now - active.firstTimestamp > longestActive(config)) return true;
-  if (!config.cleanupPolicy.includes('delete')) return false;
-  const { endOffset, writtenMs: maxTimestamp } = active;
-  return endOffset <= input.highWatermark && isExpired({ maxTimestamp }, config, input.now);
+  const { now, highWatermark } = input;
+  const summary = active.summary();
+  if (now - firstWriteMs(summary, now) > longestActive(config)) return true;
+  if (!config.cleanupPolicy.includes('delete') || active.endOffset > highWatermark) return false;
+  const writtenMs = lastWriteMs({ ...summary, maxTimestamp: active.writtenMs }, now);
+  // Only closed segments are copied to tiered storage.
+  const isCopied = config.remoteStorageEnable === true && config.remoteLogCopyDisable !== true;
+  const localRetentionMs = isCopied ? (config.localRetentionMs ?? AS_RETENTION) : AS_RETENTION;
+  return isExpired(writtenMs, config.retentionMs, now) || isExpired(writtenMs, localRetentionMs, now);
 }
 
 /** A record cannot be compacted while its segment is open. */
@@ -119,8 +133,9 @@ function longestActive(config: LogConfig): number {
   return isCompacted ? Math.min(config.segmentMs, config.maxCompactionLagMs) : config.segmentMs;
 }
 
-function isExpired(segment: { readonly maxTimestamp: number }, config: LogConfig, now: number): boolean {
-  return config.retentionMs !== -1 && segment.maxTimestamp !== -1 && now - segment.maxTimestamp > config.retentionMs;
+/** A negative limit never expires. */
+function isExpired(writtenMs: number, limitMs: number, now: number): boolean {
+  return limitMs >= 0 && now - writtenMs > limitMs;
 }
 
 function isSurplus(segment: SegmentSummary, config: LogConfig, logBytes: number): boolean {

@@ -65,6 +65,7 @@ export function encodeSegmentEnd(end: SegmentEnd): Buffer {
   });
   const { transactions } = end;
   if (transactions !== undefined) writeTransactions(writer, transactions);
+  writeAppendFacts(writer, end.segments);
   const bytes = writer.bytes();
   bytes.writeUInt8(transactions === undefined ? VERSION : VERSION_WITH_TRANSACTIONS, 0);
   bytes.writeUInt32BE(crc32c(bytes.subarray(BODY_AT)), CRC_AT);
@@ -93,8 +94,26 @@ export function decodeSegmentEnd(bytes: Buffer): SegmentEnd | undefined {
     lastSeenMs: reader.int64(),
     batches: reader.list(() => readProducedBatch(reader)),
   }));
-  if (version === VERSION) return { segments, timeIndex, epochs, producers };
-  return { segments, timeIndex, epochs, producers, transactions: readTransactions(reader) };
+  const transactions = version === VERSION ? {} : { transactions: readTransactions(reader) };
+  return { segments: withAppendFacts(reader, segments), timeIndex, epochs, producers, ...transactions };
+}
+
+const APPEND_FACTS = ['firstAppendMs', 'lastAppendMs', 'recordCount'] as const;
+const UNKNOWN = -1;
+
+/** Comes last in either version, where older releases ignore it. */
+function writeAppendFacts(writer: ByteWriter, segments: readonly SegmentSummary[]): void {
+  for (const segment of segments) {
+    for (const name of APPEND_FACTS) writer.int64(Math.floor(segment[name] ?? UNKNOWN));
+  }
+}
+
+function withAppendFacts(reader: ByteReader, segments: readonly SegmentSummary[]): readonly SegmentSummary[] {
+  if (reader.isAtEnd) return segments;
+  return segments.map((segment) => {
+    const facts = APPEND_FACTS.map((name) => [name, reader.int64()] as const);
+    return { ...segment, ...Object.fromEntries(facts.filter(([, value]) => value !== UNKNOWN)) };
+  });
 }
 
 function writeTransactions(writer: ByteWriter, { open, aborted, segments }: TransactionsAtEnd): void {
@@ -173,6 +192,10 @@ class ByteReader {
     private readonly bytes: Buffer,
     private position: number,
   ) {}
+
+  get isAtEnd(): boolean {
+    return this.position === this.bytes.length;
+  }
 
   int32(): number {
     const value = this.bytes.readInt32BE(this.position);

@@ -33,6 +33,29 @@ export interface SegmentSummary {
   readonly maxTimestamp: number;
   /** Base offset of the first batch that holds maxTimestamp; baseOffset when there is none. */
   readonly maxTimestampBatch: number;
+  /**
+   * When this broker appended the first and the last batch, by its own clock. These times replace record timestamps that
+   * are missing or in the future. Older releases did not store them: see Segments.estimateAppendTimes.
+   */
+  readonly firstAppendMs?: number;
+  readonly lastAppendMs?: number;
+  /** Records, not counting transaction markers. Absent in segments that an older release closed. */
+  readonly recordCount?: number;
+}
+
+/**
+ * The time from which the age of a segment's newest record counts. The broker's clock is used only if the timestamp is
+ * missing or still in the future, so a clock that was once wrong does not expire records with valid timestamps.
+ */
+export function lastWriteMs(segment: Pick<SegmentSummary, 'maxTimestamp' | 'lastAppendMs'>, now: number): number {
+  const { maxTimestamp, lastAppendMs = now } = segment;
+  return maxTimestamp === -1 || maxTimestamp > now ? lastAppendMs : maxTimestamp;
+}
+
+/** The time from which segment.ms and max.compaction.lag.ms count. */
+export function firstWriteMs(segment: Pick<SegmentSummary, 'firstTimestamp' | 'firstAppendMs'>, now: number): number {
+  const { firstTimestamp, firstAppendMs = now } = segment;
+  return firstTimestamp === -1 ? firstAppendMs : Math.min(firstTimestamp, firstAppendMs);
 }
 
 /** The largest timestamp of a batch, or the first where one of its records waits: that says more than when it was written. */
@@ -50,6 +73,8 @@ export class ActiveSegment {
   maxTimestamp = -1;
   maxTimestampBatch: number;
   endOffset: number;
+  recordCount = 0;
+  #appendTimes: { firstAppendMs: number; lastAppendMs: number } | undefined;
   readonly timeIndex = new TimeIndex();
 
   constructor(readonly baseOffset: number) {
@@ -61,7 +86,10 @@ export class ActiveSegment {
     return this.batches === 0;
   }
 
-  appended(header: BatchHeader): void {
+  /** `now` is left out when a summary is derived from stored batches. */
+  appended(header: BatchHeader, now?: number): void {
+    if (now !== undefined) (this.#appendTimes ??= { firstAppendMs: now, lastAppendMs: now }).lastAppendMs = now;
+    if (!header.isControl) this.recordCount += header.recordCount;
     this.endOffset = header.lastOffset + 1;
     this.sizeInBytes += header.sizeInBytes;
     this.batches++;
@@ -84,8 +112,9 @@ export class ActiveSegment {
   }
 
   summary(): SegmentSummary {
-    const { baseOffset, endOffset, sizeInBytes, firstTimestamp, maxTimestamp, maxTimestampBatch } = this;
-    return { baseOffset, endOffset, sizeInBytes, firstTimestamp, maxTimestamp, maxTimestampBatch };
+    const { baseOffset, endOffset, sizeInBytes, firstTimestamp, maxTimestamp, maxTimestampBatch, recordCount } = this;
+    const timestamps = { firstTimestamp, maxTimestamp, maxTimestampBatch };
+    return { baseOffset, endOffset, sizeInBytes, ...timestamps, ...this.#appendTimes, recordCount };
   }
 }
 
@@ -135,6 +164,24 @@ export class Segments {
     assert(known.endOffset === after.endOffset, 'a segment keeps its end', { endOffset: after.endOffset });
     this.#closedBytes += after.sizeInBytes - known.sizeInBytes;
     this.#closed[index] = after;
+  }
+
+  /** Replaces the closed segments that `merged` covers. */
+  merge(merged: SegmentSummary): void {
+    const first = this.#closed.findIndex(({ baseOffset }) => baseOffset === merged.baseOffset);
+    const last = this.#closed.findIndex(({ endOffset }) => endOffset === merged.endOffset);
+    assert(first !== -1 && last >= first, 'a merged segment covers whole segments', { endOffset: merged.endOffset });
+    this.#closed.splice(first, last - first + 1, merged);
+  }
+
+  /** Estimates missing append times from a segment's own timestamps, or else from the segment after it. */
+  estimateAppendTimes(now: number): void {
+    let laterMs = now;
+    for (const [index, segment] of [...this.#closed.entries()].reverse()) {
+      const lastAppendMs = segment.lastAppendMs ?? lastWriteMs({ ...segment, lastAppendMs: laterMs }, now);
+      this.#closed[index] = { firstAppendMs: lastAppendMs, ...segment, lastAppendMs };
+      laterMs = lastAppendMs;
+    }
   }
 
   /** All segments, the active one last. */

@@ -24,6 +24,7 @@ import type { ConditionView } from './key-index/append-condition.js';
 import { LogKeys } from './key-index/log-keys.js';
 import type { KeyIndexStore } from './key-index/key-index.js';
 import type { KeyReadRequest, KeyReadResult } from './key-index/types.js';
+import { keyAt } from './keys.js';
 import { rollingConfig } from './log-config.js';
 import type { LogConfig } from './log-config.js';
 import type { LogMetrics } from './log-metrics.js';
@@ -38,16 +39,20 @@ import { deleteFrom, recover, restartAt } from './recovery.js';
 import type { Recovered } from './recovery.js';
 import { reportRecovery } from './report-recovery.js';
 import type { Checkpointed } from './report-recovery.js';
+import { isDueToClose } from './retention.js';
 import type { RetentionInput } from './retention.js';
-import { encodeSegmentEnd } from './segment-end.js';
+import { SUMMARIES, encodeSegmentEnd } from './segment-end.js';
 import { corruptLog, failedStorage, nameOf } from './storage-errors.js';
 import { batchStart, CorruptEntry } from './stored-batches.js';
 import type { LogTail } from './tail-cache.js';
 import { StoredLogTier } from './tier/log-tier.js';
+import { decodeRemotePart } from './tier/remote-part.js';
+import type { RemotePart } from './tier/remote-part.js';
 import { WaitingRecords } from './waiting-records.js';
 import type { SegmentSummary } from './segments.js';
 import type {
   AppendResult,
+  CopySource,
   EpochEndOffset,
   LeaderAppendOptions,
   LeaderAppendResult,
@@ -124,6 +129,7 @@ export class StoredPartitionLog implements PartitionLog {
     this.partition = partition.partition;
     this.#rolling = this.#rollingOf(currentConfig);
     this.#state = recovered.state;
+    this.#state.segments.estimateAppendTimes(environment.clock.now());
     this.checkpointedHighWatermark = checkpointed.highWatermark;
     this.#highWatermark = Math.min(checkpointed.highWatermark, this.logEndOffset);
     this.#writer = new LogWriter(
@@ -167,6 +173,7 @@ export class StoredPartitionLog implements PartitionLog {
         state: () => this.#state,
         config: () => this.currentConfig,
         read: (request) => this.#reader.read(request),
+        abortedIn: (from, to) => this.#reader.abortedIn(from, to),
         inTurn: (job) => this.#maintain(job),
         persist: (offset) => environment.persistLocalStart(offset),
         emptySegmentEnd: EMPTY_SEGMENT_END,
@@ -178,6 +185,7 @@ export class StoredPartitionLog implements PartitionLog {
         store: environment.store,
         state: () => this.#state,
         config: () => this.currentConfig,
+        localStartOffset: () => this.tier.localStartOffset,
         flush: () => this.#writer.flush(),
         inTurn: (job) => this.#maintain(job),
         rewriting: (change) => this.#reader.rewriting(change),
@@ -185,6 +193,13 @@ export class StoredPartitionLog implements PartitionLog {
         abortedIn: (from, to) => this.#reader.abortedIn(from, to),
         persist: (checkpoint) => environment.persistCleaner(checkpoint),
         removed: (key, offset) => this.#keys?.removed(key, offset),
+        undecodable: (baseOffset, error) =>
+          environment.logger.warn('Log cleanup keeps a batch whose records cannot be decoded', {
+            partition: nameOf(this),
+            baseOffset,
+            action: 'fix the producer that wrote it; consumers cannot decode this batch either',
+            error,
+          }),
       },
       cleaner,
     );
@@ -230,6 +245,9 @@ export class StoredPartitionLog implements PartitionLog {
       reportRecovery(partition, recovered, checkpointed, environment, began);
       const cleanedAsFar = truncatedTo(cleaner, recovered.state.logEndOffset);
       if (cleanedAsFar !== cleaner) await environment.persistCleaner(cleanedAsFar);
+      const { logEndOffset } = recovered.state;
+      // An interrupted truncation: later appends must not be taken for batches in tiered storage.
+      if ((checkpointed.localStartOffset ?? 0) > logEndOffset) await environment.persistLocalStart(logEndOffset);
       const log = new StoredPartitionLog(partition, config, environment, recovered, checkpointed, cleanedAsFar);
       if (config.keyIndexEnable === true) await log.#takeUpKeys();
       else await environment.keyIndex.destroy();
@@ -346,12 +364,18 @@ export class StoredPartitionLog implements PartitionLog {
     this.#health.mustBeUsable();
     const plan = planLeaderAppend(this.#state, this.currentConfig, batches, options, this.#conditionView);
     if (plan.kind === 'append') {
+      if (this.tombstonesExpiredTo > this.logEndOffset) this.#leadWithPartialCopy();
       const { baseOffset, lastOffset, stable } = this.#append(plan.batches, options.now, true);
       return { baseOffset, lastOffset, logAppendTime: plan.logAppendTime, duplicate: false, stable };
     }
     const { baseOffset, lastOffset } = plan;
     const stable = lastOffset < this.stableEndOffset ? Promise.resolve() : this.#writer.whenStable();
     return { baseOffset, lastOffset, logAppendTime: -1, duplicate: true, stable };
+  }
+
+  /** After an unclean election, new records take offsets that the copied log had already compacted. */
+  #leadWithPartialCopy(): void {
+    this.#compaction.truncating(this.logEndOffset).catch((error: unknown) => this.#health.blame(error));
   }
 
   appendAsFollower(batches: Buffer, { handedOver = false }: { readonly handedOver?: boolean } = {}): AppendResult {
@@ -422,6 +446,9 @@ export class StoredPartitionLog implements PartitionLog {
       // The batch reaches below the log start: nothing is left, and the log start does not move down.
       if (from < this.logStartOffset) await restartAt(store, this.logStartOffset, EMPTY_SEGMENT_END);
       else await deleteFrom(store, from);
+      // A cut within the active segment is the usual one after a failover, and must be fast. It frees little space.
+      if (from < this.#state.segments.active.baseOffset)
+        await store.compactRange({ gte: keyAt(Math.max(0, from - 1)) });
     });
   }
 
@@ -432,12 +459,38 @@ export class StoredPartitionLog implements PartitionLog {
     return Promise.resolve(segment?.baseOffset ?? this.logStartOffset);
   }
 
-  truncateFullyAndStartAt(offset: number): Promise<void> {
-    return this.#reshape(async (store) => {
+  async truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void> {
+    const offered = source?.remotePart && decodeRemotePart(source.remotePart);
+    const part = offered !== undefined && (await this.#canAdopt(offered)) ? offered : undefined;
+    const baseOffset = offered?.segments[0]?.baseOffset ?? offset;
+    await this.#reshape(async (store) => {
+      if (baseOffset < this.#highWatermark) {
+        // First, or a crash would leave a log that ends below its checkpointed high watermark and counts as lost.
+        this.#highWatermark = baseOffset;
+        await this.environment.persistLogStart();
+      }
+      const hadBatches = this.sizeInBytes > 0;
       await this.#compaction.truncating(0);
       await this.#keys?.hold(0);
-      await restartAt(store, offset, EMPTY_SEGMENT_END);
-    }, offset);
+      await restartAt(store, baseOffset, EMPTY_SEGMENT_END);
+      if (hadBatches) await store.compactRange({});
+      await this.#compaction.copiesLogCompactedTo(source?.compactedTo ?? 0);
+      if (part !== undefined) await this.tier.adopt(store, part);
+    }, part?.logStartOffset ?? baseOffset);
+  }
+
+  async #canAdopt(part: RemotePart): Promise<boolean> {
+    try {
+      await this.tier.verifyRemotePart(part);
+      return true;
+    } catch (error) {
+      this.environment.logger.warn("A follower cannot use its leader's tiered storage, and copies the whole log", {
+        partition: nameOf(this),
+        action: 'check that remote.log.storage.location is the same on all brokers, and that the store is reachable',
+        error,
+      });
+      return false;
+    }
   }
 
   waitingBelow(offset: number, now: number): Promise<number> {
@@ -454,26 +507,38 @@ export class StoredPartitionLog implements PartitionLog {
 
   async applyRetention(input: RetentionInput): Promise<RetentionResult> {
     await this.#waiting.look(input);
-    const { sieveTo, ...result } = await this.#start.applyRetention(input);
+    const { sieveFrom, sieveTo, ...result } = await this.#start.applyRetention(input);
     this.#keys?.logStartMoved();
-    await this.#sieve(Math.min(sieveTo, this.lastStableOffset(input.highWatermark)), input.now);
+    await this.#sieve(sieveFrom, Math.min(sieveTo, this.lastStableOffset(input.highWatermark)), input.now);
     return result;
   }
 
-  /** What is in the remote store stays whole: there is room. */
-  async #sieve(to: number, now: number): Promise<void> {
-    const { segments, logStartOffset } = this.#state;
-    if (to <= logStartOffset || this.tier.isUsed || this.currentConfig.remoteStorageEnable === true) return;
+  async closeSegmentIfDue(input: RetentionInput): Promise<void> {
+    const isDue = (): boolean => isDueToClose(this.#state.segments.active, this.#rolling, input);
+    if (isDue()) await this.#maintain(async () => (isDue() ? this.#closeSegment() : undefined));
+  }
+
+  /** Segments of a tiered log are not rewritten. */
+  async #sieve(from: number, to: number, now: number): Promise<void> {
+    const { segments } = this.#state;
+    if (to <= from || this.tier.isUsed || this.currentConfig.remoteStorageEnable === true) return;
     const isDue = (segment: SegmentSummary): boolean =>
-      segment.endOffset > logStartOffset && segment.endOffset <= to && !this.#waiting.isSieved(segment, now);
+      segment.endOffset > from && segment.endOffset <= to && !this.#waiting.isSieved(segment, now);
     const due = segments.closed.filter(isDue);
     if (due.length === 0) return;
-    await this.#compaction.sieve(due, now);
-    this.#waiting.sieved(due);
+    if (await this.#compaction.sieve(due, now)) this.#waiting.sieved(due);
+  }
+
+  get compactedTo(): number {
+    return Math.max(this.#compaction.cleanedTo, this.tombstonesExpiredTo);
+  }
+
+  get tombstonesExpiredTo(): number {
+    return this.#compaction.tombstonesExpiredTo;
   }
 
   compactionPlan(input: CompactionInput): CompactionPlan | undefined {
-    return this.tier.isUsed ? undefined : this.#compaction.plan(input);
+    return this.#compaction.plan(input);
   }
 
   compact(options: CompactOptions): Promise<CompactionResult> {
@@ -535,7 +600,7 @@ export class StoredPartitionLog implements PartitionLog {
   #encodedSegmentEnd(now: number): Buffer {
     const { producers, transactions } = this.#state;
     producers.expire(now, this.environment.limits.producerIdExpirationMs, transactions);
-    return encodeSegmentEnd(this.#state.closeSegment());
+    return encodeSegmentEnd(this.#state.closeSegment(this.#compaction.mayMergeSegments ? 1 : SUMMARIES));
   }
 
   /** Closes the active segment without waiting for it to fill. */
@@ -557,6 +622,7 @@ export class StoredPartitionLog implements PartitionLog {
           });
           assert(this.logEndOffset === endBefore, 'nothing is appended while a log is truncated');
           this.#state = recovered.state;
+          this.#state.segments.estimateAppendTimes(this.environment.clock.now());
           await this.tier.cutTo(this.logEndOffset);
         });
         this.#keys?.resume();
@@ -569,7 +635,7 @@ export class StoredPartitionLog implements PartitionLog {
 
   readonly #conditionView = (): ConditionView => ({
     logEndOffset: this.logEndOffset,
-    prunedBelow: Math.max(this.logStartOffset, this.#compaction.cleanedTo),
+    prunedBelow: Math.max(this.logStartOffset, this.compactedTo),
     lastOffsetOf: (key) => this.#mustHaveKeys().lastOffsetOf(key),
   });
 

@@ -8,6 +8,7 @@ import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
 import type { LogConfig } from './log-config.js';
+import type { RetentionInput } from './retention.js';
 import type { RemoteSegment, SegmentBuilder } from './tier/remote-segment.js';
 
 /** Names one replica on this broker for good; a topic made again under the same name has another id. */
@@ -198,13 +199,19 @@ export interface PartitionLog extends TopicPartition {
   /** Followers only: drops everything from the offset on; a batch that holds the offset goes as a whole. */
   truncateTo(offset: number): Promise<void>;
   /** Followers only: drops everything; the log is then empty and starts at the offset. */
-  truncateFullyAndStartAt(offset: number): Promise<void>;
+  truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void>;
   /** How many records below the offset wait for their time: deleted with the others, they would never be delivered. */
   waitingBelow(offset: number, now: number): Promise<number>;
   /** Moves the log start offset up, durably. Never beyond the log end offset. */
   deleteRecordsBefore(offset: number): Promise<void>;
   /** Deletes old segments by time, size and log start offset, below the high watermark. */
-  applyRetention(options: { readonly now: number; readonly highWatermark: number }): Promise<RetentionResult>;
+  applyRetention(input: RetentionInput): Promise<RetentionResult>;
+  /** Closes the active segment if segment.ms, max.compaction.lag.ms or retention requires it. */
+  closeSegmentIfDue(input: RetentionInput): Promise<void>;
+  /** Below this offset the log has no record that a later record below it supersedes. */
+  readonly compactedTo: number;
+  /** Expired tombstones below this offset may be missing. So are the records that they deleted. */
+  readonly tombstonesExpiredTo: number;
   /** What of the log may be compacted now, and whether it should be; undefined where there is nothing. */
   compactionPlan(input: CompactionInput): CompactionPlan | undefined;
   /** Takes out the records that later ones of their key supersede, below the high watermark. Offsets stay. */
@@ -219,13 +226,25 @@ export interface PartitionLog extends TopicPartition {
   verify(): Promise<VerifyReport>;
 }
 
+/** What an emptied follower takes over from the leader whose log it is about to copy. */
+export interface CopySource {
+  /** The leader's `compactedTo`. */
+  readonly compactedTo: number;
+  /** From the leader's `describeRemotePart`: the follower reads these offsets from tiered storage and does not copy them. */
+  readonly remotePart?: Uint8Array | undefined;
+}
+
 /** The part of a log that is in a remote store, and what moves there. */
 export interface LogTier {
   /** Batches below are in the remote store alone. */
   readonly localStartOffset: number;
   readonly localSizeInBytes: number;
-  /** Whether anything is, or has been, in the remote store alone. */
+  /** Whether any offset of the log is only in the remote store. */
   readonly isUsed: boolean;
+  /** False if this broker has no remote store, or could not find the leader's objects in it. */
+  readonly canAdoptRemotePart: boolean;
+  /** The state of the log below its local start, for a follower. Undefined if there is none, or if it is damaged. */
+  describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined>;
   /** Of closed segments that the remote store lacks, as far as is known. */
   readonly uncopiedBytes: number;
   /** The end of what the remote store has of this log, from its start on without a gap; the log start if it has nothing. */
@@ -243,6 +262,8 @@ export interface LogTier {
 export interface TierCopyOptions {
   /** Nothing at or above it is copied: the last stable offset. */
   readonly maxOffset: number;
+  /** No further segment is started after this many bytes. */
+  readonly maxBytes?: number;
   /** Resolves when so many more bytes may be copied. */
   readonly pace: (bytes: number) => Promise<void>;
 }

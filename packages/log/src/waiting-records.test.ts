@@ -107,7 +107,7 @@ test('compaction leaves them, and a topic that is compacted takes none that wait
     await log.compact({ ...input, keys: new KeyMap(1024), pace: () => Promise.resolve() });
     return readAll(log);
   };
-  expect(await compact()).toEqual(['k', 'k', 'k', 'end']);
+  expect(await compact()).toEqual(['k', 'k', 'end']);
   world.time.advance(2 * DAY + 1);
   expect(await compact()).toEqual(['k', 'end']);
   expect(() => append(log, 'k', { delayMs: 8 * DAY })).toThrow('for longer delays take a topic with cleanup.policy');

@@ -5,15 +5,9 @@
  * Until when such a record is kept: keptUntilMs of @barnabas/protocol. What becomes of the other records around it:
  * compaction/log-compaction.ts, `sieve`.
  */
-import {
-  BarnabasError,
-  DELIVER_AT_HEADER,
-  RecordReader,
-  decodeRecords,
-  keptUntilMs,
-  readBatchHeader,
-} from '@barnabas/protocol';
+import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
+import { tryDecodeRecords } from './decodable.js';
 import type { LogConfig } from './log-config.js';
 import type { LogState } from './log-state.js';
 import { isEmptied, retainedFrom } from './retention.js';
@@ -30,28 +24,28 @@ export interface WaitingRecordsParts {
 const READ_BYTES = 1024 * 1024;
 
 export class WaitingRecords {
-  /** By the end offset of the segment. */
-  readonly #known = new Map<number, SegmentContent>();
+  /** A segment gets a new summary whenever its content changes. */
+  readonly #known = new WeakMap<SegmentSummary, SegmentContent>();
+  /** End offsets of segments. */
   readonly #sieved = new Set<number>();
 
   constructor(private readonly parts: WaitingRecordsParts) {}
 
   /** Undefined: not looked at. */
-  in({ endOffset }: SegmentSummary): SegmentContent | undefined {
-    return this.#known.get(endOffset);
+  in(segment: SegmentSummary): SegmentContent | undefined {
+    return this.#known.get(segment);
   }
 
   /** Looks at the segments that the next retention has to know more of. */
   async look(input: RetentionInput): Promise<void> {
     const { segments } = this.parts.state();
     const ends = new Set(segments.closed.map(({ endOffset }) => endOffset));
-    for (const endOffset of this.#known.keys()) if (!ends.has(endOffset)) this.#known.delete(endOffset);
     for (const endOffset of this.#sieved) if (!ends.has(endOffset)) this.#sieved.delete(endOffset);
     for (;;) {
       const { unknown } = retainedFrom(this.parts.state().view, this.parts.config(), input, (one) => this.in(one));
       const content = unknown === undefined ? undefined : await this.#read(unknown, input.now);
       if (unknown === undefined || content === undefined) return;
-      this.#known.set(unknown.endOffset, content);
+      this.#known.set(unknown, content);
     }
   }
 
@@ -64,7 +58,8 @@ export class WaitingRecords {
       await this.#forEach({ ...segment, endOffset: Math.min(end, segment.endOffset) }, (batch) => {
         const { isControl, maxTimestamp } = readBatchHeader(batch);
         if (isControl || maxTimestamp <= now) return;
-        for (const record of decodeRecords(batch)) if (record.offset < end && isWaiting(record, now)) count += 1;
+        for (const record of tryDecodeRecords(batch) ?? [])
+          if (record.offset < end && isWaiting(record, now)) count += 1;
       });
     }
     return count;
@@ -72,15 +67,12 @@ export class WaitingRecords {
 
   /** Whether there is nothing to take out of the segment: it has only records that wait, or none. */
   isSieved(segment: SegmentSummary, now: number): boolean {
-    if (isEmptied(segment)) return true;
+    if (segment.recordCount === 0 || isEmptied(segment)) return true;
     return this.#sieved.has(segment.endOffset) && (this.in(segment)?.keptUntilMs ?? Infinity) > now;
   }
 
   sieved(segments: readonly SegmentSummary[]): void {
-    for (const { endOffset } of segments) {
-      this.#sieved.add(endOffset);
-      this.#known.delete(endOffset);
-    }
+    for (const { endOffset } of segments) this.#sieved.add(endOffset);
   }
 
   /** Undefined where the log has been cut meanwhile. */
@@ -121,9 +113,7 @@ function add(content: { latestMs: number; keptUntilMs: number }, batch: Buffer, 
     content.latestMs = Math.max(content.latestMs, maxTimestamp);
     return;
   }
-  const reader = new RecordReader(batch);
-  while (reader.remaining > 0) {
-    const record = reader.read();
+  for (const record of tryDecodeRecords(batch) ?? []) {
     content.latestMs = Math.max(content.latestMs, record.timestamp);
     content.keptUntilMs = Math.max(content.keptUntilMs, keptUntilMs(record));
   }

@@ -1,11 +1,11 @@
 /**
- * What a log remembers of its compaction: how far it is clean, and when that was said of which offsets,
- * from which the time of tombstones counts (delete.retention.ms). Pure, but for its bytes.
+ * What a log remembers about its compaction: how far it is clean, when it became clean (delete.retention.ms counts from
+ * then), and where tombstones remain or have expired. Pure.
  *
- * Kept in the checkpoint database, not among the batches: it changes in place. Losing it costs work and
- * keeps tombstones longer; it must never say too much:
- *   CL1  below `cleanedTo`, every record that a later one below it supersedes is gone, on disk
- *   CL2  a pass is listed only once what it removed is gone on disk
+ * It is stored in the checkpoint database because it changes in place. Invariants:
+ *   CL1  below `cleanedTo`, every record that a later record below it supersedes is gone, on disk
+ *   CL2  a pass is listed only after its removals are on disk
+ *   CL3  `tombstonesExpiredTo` is on disk before a tombstone below it is removed
  */
 import { crc32c } from '@barnabas/protocol';
 
@@ -17,55 +17,85 @@ export interface CleanPass {
 
 export interface CleanerCheckpoint {
   readonly cleanedTo: number;
-  /** Oldest first; offsets and times grow. */
+  /** Oldest first. */
   readonly passes: readonly CleanPass[];
+  /** The log has no tombstone below this offset, which is at most `cleanedTo`. */
+  readonly firstTombstone: number;
+  /** Tombstones below this offset may be missing, so a follower whose log ends below it cannot simply continue. */
+  readonly tombstonesExpiredTo: number;
 }
 
-export const NEVER_CLEANED: CleanerCheckpoint = { cleanedTo: 0, passes: [] };
+export const NEVER_CLEANED: CleanerCheckpoint = { cleanedTo: 0, passes: [], firstTombstone: 0, tombstonesExpiredTo: 0 };
 
-/** Passes that are told apart; older ones count as having come with the next. */
 const MAX_PASSES = 32;
 
-export function afterPass(before: CleanerCheckpoint, pass: CleanPass): CleanerCheckpoint {
-  const passes = before.passes.filter(({ endOffset }) => endOffset < pass.endOffset);
-  // Leaving the oldest out makes its offsets wait for the pass behind it: longer, never less.
-  return { cleanedTo: pass.endOffset, passes: [...passes, pass].slice(-MAX_PASSES) };
+/** `tombstoneAt` is the offset of the first tombstone that the pass kept. */
+export function afterPass(before: CleanerCheckpoint, pass: CleanPass, tombstoneAt: number): CleanerCheckpoint {
+  const cleanedTo = Math.max(before.cleanedTo, pass.endOffset);
+  const firstTombstone = Math.min(tombstoneAt, cleanedTo);
+  const all = cleanedTo > before.cleanedTo ? [...before.passes, pass] : before.passes;
+  const passes = thinned(all.filter(({ endOffset }) => endOffset > firstTombstone));
+  return { ...before, cleanedTo, passes, firstTombstone };
 }
 
-/** The log ends at the offset now: what is appended there is not clean. */
+/**
+ * The tombstones of a pass that is dropped expire with those of the next pass: later, never earlier. The pass that is
+ * dropped is the one whose neighbours are closest in time. The oldest stays, or frequent passes would postpone expiry forever.
+ */
+function thinned(passes: readonly CleanPass[]): readonly CleanPass[] {
+  if (passes.length <= MAX_PASSES) return passes;
+  const gaps = passes.map((_, at) => (passes[at + 1]?.atMs ?? Infinity) - (passes[at - 1]?.atMs ?? -Infinity));
+  return passes.toSpliced(gaps.indexOf(Math.min(...gaps)), 1);
+}
+
+/** The log ends at the offset now, and the next appends are not clean. */
 export function truncatedTo(before: CleanerCheckpoint, offset: number): CleanerCheckpoint {
   if (offset >= before.cleanedTo) return before;
   const kept = before.passes.filter(({ endOffset }) => endOffset <= offset);
   const cut = before.passes.find(({ endOffset }) => endOffset > offset);
-  return { cleanedTo: offset, passes: cut === undefined ? kept : [...kept, { ...cut, endOffset: offset }] };
+  const passes = cut === undefined ? kept : [...kept, { ...cut, endOffset: offset }];
+  return { ...before, cleanedTo: offset, passes, firstTombstone: Math.min(before.firstTombstone, offset) };
 }
 
-/** Below this offset tombstones have been seen long enough. */
+/** Tombstones below the returned offset have been kept for delete.retention.ms. */
 export function tombstonesEndAt({ passes }: CleanerCheckpoint, now: number, deleteRetentionMs: number): number {
   return passes.findLast(({ atMs }) => now - atMs >= deleteRetentionMs)?.endOffset ?? 0;
 }
 
-const VERSION = 1;
+/**
+ * int8 version, uint32 CRC32C of the rest, int64 cleanedTo; since version 2 int64 firstTombstone and tombstonesExpiredTo;
+ * then int64 endOffset and atMs of each pass.
+ */
+const VERSION = 2;
+const BODY_AT = 5;
 
-export function encodeCleanerCheckpoint({ cleanedTo, passes }: CleanerCheckpoint): Buffer {
-  const bytes = Buffer.alloc(5 + 8 + 16 * passes.length);
+export function encodeCleanerCheckpoint(checkpoint: CleanerCheckpoint): Buffer {
+  const { cleanedTo, firstTombstone, tombstonesExpiredTo, passes } = checkpoint;
+  const numbers = [
+    cleanedTo,
+    firstTombstone,
+    tombstonesExpiredTo,
+    ...passes.flatMap((one) => [one.endOffset, one.atMs]),
+  ];
+  const bytes = Buffer.alloc(BODY_AT + 8 * numbers.length);
   bytes.writeUInt8(VERSION, 0);
-  bytes.writeBigInt64BE(BigInt(cleanedTo), 5);
-  for (const [index, { endOffset, atMs }] of passes.entries()) {
-    bytes.writeBigInt64BE(BigInt(endOffset), 13 + 16 * index);
-    bytes.writeBigInt64BE(BigInt(atMs), 21 + 16 * index);
-  }
-  bytes.writeUInt32BE(crc32c(bytes.subarray(5)), 1);
+  for (const [index, number] of numbers.entries()) bytes.writeBigInt64BE(BigInt(number), BODY_AT + 8 * index);
+  bytes.writeUInt32BE(crc32c(bytes.subarray(BODY_AT)), 1);
   return bytes;
 }
 
-/** Never cleaned, for damaged bytes. */
+/** Returns NEVER_CLEANED for damaged bytes. */
 export function decodeCleanerCheckpoint(bytes: Buffer | undefined): CleanerCheckpoint {
-  if (bytes === undefined || bytes.length < 13 || (bytes.length - 13) % 16 !== 0) return NEVER_CLEANED;
-  if (bytes.readUInt8(0) !== VERSION || bytes.readUInt32BE(1) !== crc32c(bytes.subarray(5))) return NEVER_CLEANED;
+  if (bytes === undefined || bytes.length % 16 !== BODY_AT + 8) return NEVER_CLEANED;
+  const version = bytes.readUInt8(0);
+  const isIntact = bytes.readUInt32BE(1) === crc32c(bytes.subarray(BODY_AT));
+  if (!isIntact || (version !== 1 && version !== VERSION)) return NEVER_CLEANED;
+  const numbers: number[] = [];
+  for (let at = BODY_AT; at < bytes.length; at += 8) numbers.push(Number(bytes.readBigInt64BE(at)));
+  const [cleanedTo = 0, firstTombstone = 0, tombstonesExpiredTo = 0] = numbers.splice(0, version === 1 ? 1 : 3);
   const passes: CleanPass[] = [];
-  for (let at = 13; at < bytes.length; at += 16) {
-    passes.push({ endOffset: Number(bytes.readBigInt64BE(at)), atMs: Number(bytes.readBigInt64BE(at + 8)) });
+  for (let at = 0; at < numbers.length; at += 2) {
+    passes.push({ endOffset: numbers[at] ?? 0, atMs: numbers[at + 1] ?? 0 });
   }
-  return { cleanedTo: Number(bytes.readBigInt64BE(5)), passes };
+  return { cleanedTo, passes, firstTombstone, tombstonesExpiredTo };
 }

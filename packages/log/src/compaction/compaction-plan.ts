@@ -1,46 +1,61 @@
 /**
- * Decides what of a log may be compacted and whether it is worth it. Pure.
+ * Decides which part of a log may be compacted, and whether compaction is due. Pure.
  *
- * Whole closed segments only, in order from where the log is clean, nothing at or above the high
- * watermark (it may still be truncated away, and a record must not go because of one that goes itself),
- * nothing younger than min.compaction.lag.ms. Worth it: the dirty part is larger than
- * min.cleanable.dirty.ratio of the log up to there, or has waited for max.compaction.lag.ms.
+ * Only whole closed segments are compacted, in order. They must be older than min.compaction.lag.ms and below the high
+ * watermark, because a record must not be removed for a later one that may still be truncated. Compaction is due when the
+ * dirty part exceeds min.cleanable.dirty.ratio or max.compaction.lag.ms, and when tombstones have expired.
  */
 import type { LogConfig } from '../log-config.js';
+import { firstWriteMs, lastWriteMs } from '../segments.js';
 import type { SegmentSummary } from '../segments.js';
 import type { CompactionInput, CompactionPlan } from './types.js';
 
 export interface CompactionView {
   readonly closed: readonly SegmentSummary[];
-  readonly logStartOffset: number;
+  /** The first offset on this disk. */
+  readonly startOffset: number;
   readonly cleanedTo: number;
+  /** Delayed records that an earlier pass had to keep may be removed now. */
+  readonly hasReleasedRecords: boolean;
+  readonly hasExpiredTombstones: boolean;
 }
 
-/** Undefined where nothing is dirty, or the topic is not compacted. */
+/** Undefined if there is nothing to do, or if the topic is not compacted. */
 export function planCompaction(
   view: CompactionView,
   config: LogConfig,
-  { now, highWatermark }: CompactionInput,
+  input: CompactionInput,
 ): CompactionPlan | undefined {
   if (!config.cleanupPolicy.includes('compact')) return undefined;
-  const from = Math.max(view.cleanedTo, view.logStartOffset);
+  const from = Math.max(view.cleanedTo, view.startOffset);
+  const dirty = planDirtyPart(view, from, config, input);
+  if (dirty?.isDue === true || !view.hasExpiredTombstones) return dirty;
+  return { from, to: from, dirtyRatio: 0, isDue: true };
+}
+
+function planDirtyPart(
+  view: CompactionView,
+  from: number,
+  { minCompactionLagMs, maxCompactionLagMs, minCleanableDirtyRatio }: LogConfig,
+  { now, highWatermark }: CompactionInput,
+): CompactionPlan | undefined {
   let to = from;
   let cleanBytes = 0;
   let dirtyBytes = 0;
-  let oldestDirty = -1;
+  let oldestDirtyMs = now;
   for (const segment of view.closed) {
     if (segment.endOffset <= from) {
-      cleanBytes += segment.sizeInBytes;
+      if (segment.endOffset > view.startOffset) cleanBytes += segment.sizeInBytes;
       continue;
     }
-    const isYoung = segment.maxTimestamp !== -1 && now - segment.maxTimestamp < config.minCompactionLagMs;
+    const isYoung = minCompactionLagMs > 0 && now - lastWriteMs(segment, now) < minCompactionLagMs;
     if (segment.endOffset > highWatermark || isYoung) break;
     dirtyBytes += segment.sizeInBytes;
     to = segment.endOffset;
-    if (oldestDirty === -1) oldestDirty = segment.firstTimestamp;
+    oldestDirtyMs = Math.min(oldestDirtyMs, firstWriteMs(segment, now));
   }
   if (to === from) return undefined;
   const dirtyRatio = dirtyBytes / (cleanBytes + dirtyBytes);
-  const isOverdue = oldestDirty !== -1 && now - oldestDirty > config.maxCompactionLagMs;
-  return { from, to, dirtyRatio, isDue: dirtyRatio > config.minCleanableDirtyRatio || isOverdue };
+  const isOverdue = now - oldestDirtyMs > maxCompactionLagMs || view.hasReleasedRecords;
+  return { from, to, dirtyRatio, isDue: dirtyRatio > minCleanableDirtyRatio || isOverdue };
 }

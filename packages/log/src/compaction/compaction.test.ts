@@ -3,7 +3,7 @@ import { BatchBuilder, decodeRecords, readBatchHeader } from '@barnabas/protocol
 import { KeyMap } from '../index.js';
 import type { LogConfig, PartitionLog } from '../index.js';
 import { markerOf, World } from '../test-support.js';
-import { decodeCleanerCheckpoint } from './cleaner-checkpoint.js';
+import { NEVER_CLEANED, decodeCleanerCheckpoint } from './cleaner-checkpoint.js';
 
 const NOW = 1_700_000_000_000;
 const HOUR_MS = 3_600_000;
@@ -482,7 +482,7 @@ test.each([
   ['of a later version', Buffer.concat([Buffer.from([9]), Buffer.alloc(12)])],
   ['damaged', Buffer.concat([Buffer.from([1, 0, 0, 0, 1]), Buffer.alloc(8)])],
 ])('a checkpoint that is %s says that nothing is clean', (_name, bytes) => {
-  expect(decodeCleanerCheckpoint(bytes)).toEqual({ cleanedTo: 0, passes: [] });
+  expect(decodeCleanerCheckpoint(bytes)).toEqual(NEVER_CLEANED);
 });
 
 test('a key map tells keys apart and knows when it is full', () => {

@@ -1,34 +1,36 @@
 /**
- * Compaction of one log: passes of reading what is dirty into a map of keys, and of taking out of
- * everything up to there what the map has a later record for.
+ * Compacts one log. Each pass reads the dirty part into a map of keys, then removes every record up to there that the map
+ * has a later offset for.
  *
  *   compaction-plan   what may be compacted       key-map             the last offset of each key
- *   segment-rewriter  how records go              cleaner-checkpoint  how far, and since when
+ *   segment-rewriter  removes records             cleaner-checkpoint  how far the log is clean, and since when
+ *   segment-merger    stores summaries, and merges small segments
  *
- * Appends and reads go on. What changes the log's shape (truncation, retention, closing) gets its turn
- * between any two stretches of half a MiB; a pass that finds the log cut below what it has read gives up.
+ * Appends and reads continue. Truncation, retention and closing get their turn between any two chunks of half a MiB, and a
+ * pass is abandoned after a truncation.
  *
- * Invariants: CL1 and CL2 of cleaner-checkpoint.ts; offsets, epochs and the order of records do not
- * change; the last record of a key below the cleaned offset stays, unless it is a tombstone whose time
- * is over. Protocol: docs/protocols/partition-log.md, section 8.
+ * Invariants: CL1 to CL3 of cleaner-checkpoint.ts; offsets, epochs and the order of records do not change; the last record
+ * of a key stays, unless it is an expired tombstone; a delayed record stays until it is due.
+ * Protocol: docs/protocols/partition-log.md, section 8.
  */
-import { assert } from '@barnabas/common';
-import { RecordReader, keptUntilMs } from '@barnabas/protocol';
+import { keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
+import { tryDecodeRecords } from '../decodable.js';
 import { keyAt, keyBehindSegmentEnd } from '../keys.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../log-transactions.js';
 import type { AbortedTransaction } from '../log-transactions.js';
 import type { StoreHandle } from '../open-stores.js';
-import { SUMMARIES, decodeSegmentEnd, encodeSegmentEnd } from '../segment-end.js';
+import { MAX_SEGMENT_BYTES } from '../segments.js';
 import type { SegmentSummary } from '../segments.js';
 import { CorruptEntry, batchOf, batchStart, keyOf } from '../stored-batches.js';
 import { afterPass, tombstonesEndAt, truncatedTo } from './cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from './cleaner-checkpoint.js';
 import { planCompaction } from './compaction-plan.js';
 import type { KeyMap } from './key-map.js';
+import { mergeSmallSegments, storeSummaries } from './segment-merger.js';
 import { SegmentRewriter } from './segment-rewriter.js';
 import type { Sieve } from './segment-rewriter.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
@@ -37,29 +39,61 @@ export interface CompactionParts {
   readonly store: StoreHandle;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
-  /** Everything appended so far is on disk. */
+  /** Batches below are only in tiered storage, and cannot be rewritten. */
+  readonly localStartOffset: () => number;
+  /** Syncs everything appended so far. */
   readonly flush: () => Promise<void>;
-  /** Runs when nothing else changes the log's shape. */
+  /** Runs a job while nothing else changes the log's shape. */
   readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
-  /** Runs a change of stored batches that readers may meet halfway. */
+  /** Runs a change of stored batches that readers may see half done. */
   readonly rewriting: <T>(change: () => Promise<T>) => Promise<T>;
-  /** Below the offset batches in memory are others than those on disk. */
+  /** Drops cached batches below the offset. */
   readonly forgetCached: (endOffset: number) => void;
   /** Aborted transactions with records in the range. */
   readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
   readonly persist: (checkpoint: CleanerCheckpoint) => Promise<void>;
-  /** A record goes. */
   readonly removed: (key: Uint8Array, offset: number) => void;
+  /** Called once for each batch whose records cannot be decoded. */
+  readonly undecodable: (baseOffset: number, error: Error) => void;
 }
 
-/** Read in one turn: hashing the keys of so much holds the process up for some milliseconds. */
+/** Bytes read in one turn: hashing their keys blocks the event loop for a few milliseconds. */
 const READ_TURN_BYTES = 512 * 1024;
-/** Below this the disk space of a segment is not worth a compaction of LevelDB's. */
-const WORTH_FREEING_BYTES = 64 * 1024;
+
+/** One call of `run` or `sieve`. */
+interface Job {
+  readonly isOver: () => boolean;
+  readonly pace: (bytes: number) => Promise<void>;
+  readonly totals: { passes: number; recordsRemoved: number; bytesRead: number; bytesWritten: number };
+}
+
+/** Delayed records that a pass had to keep. The checkpoint stays before them, so that a later pass removes them. */
+interface Hold {
+  /** Everything else below this offset has been compacted. */
+  readonly passedTo: number;
+  readonly untilMs: number;
+}
+
+/** The lowest offsets of the records that a pass kept only for now. */
+interface Kept {
+  tombstoneAt: number;
+  delayedAt: number;
+  delayedUntilMs: number;
+}
+
+interface Rewritten {
+  readonly before: SegmentSummary;
+  readonly after: SegmentSummary;
+}
 
 export class LogCompaction {
   /** Counts truncations: what a pass has read may be gone after one. */
   #truncations = 0;
+  #isRunning = false;
+  #hold: Hold | undefined;
+  /** `tombstonesExpiredTo` has been raised in memory only. */
+  #isUnsaved = false;
+  readonly #undecodable = new Set<number>();
 
   constructor(
     private readonly parts: CompactionParts,
@@ -70,52 +104,114 @@ export class LogCompaction {
     return this.checkpoint.cleanedTo;
   }
 
+  get tombstonesExpiredTo(): number {
+    return this.checkpoint.tombstonesExpiredTo;
+  }
+
+  /** While this is true, a new segment end must list no segment but its own (segment-merger.ts). */
+  get mayMergeSegments(): boolean {
+    return this.#isRunning || this.parts.config().cleanupPolicy.includes('compact');
+  }
+
   plan(input: CompactionInput): CompactionPlan | undefined {
-    const { segments, logStartOffset } = this.parts.state();
-    const { cleanedTo } = this.checkpoint;
-    return planCompaction({ closed: segments.closed, logStartOffset, cleanedTo }, this.parts.config(), input);
+    const hold = this.#hold;
+    const isHeld = hold !== undefined && input.now < hold.untilMs;
+    const startOffset = this.parts.localStartOffset();
+    const view = {
+      closed: this.parts.state().segments.closed,
+      startOffset,
+      cleanedTo: isHeld ? hold.passedTo : this.cleanedTo,
+      hasReleasedRecords: hold !== undefined && !isHeld,
+      hasExpiredTombstones: Math.max(this.checkpoint.firstTombstone, startOffset) < this.#tombstonesEnd(input),
+    };
+    return planCompaction(view, this.parts.config(), input);
   }
 
   /**
-   * The log is about to end at the offset. Before it does, or a crash would leave a log that takes for
-   * clean what is appended there next, and drops tombstones whose records it never dropped.
+   * Called before the log is truncated to the offset. Otherwise a crash would leave a log that takes the next appends
+   * for clean, and drops their tombstones without the records that they delete.
    */
   async truncating(offset: number): Promise<void> {
     this.#truncations++;
+    this.#hold = undefined;
+    const { tombstonesExpiredTo } = this.checkpoint;
     const next = truncatedTo(this.checkpoint, offset);
-    if (next !== this.checkpoint) await this.#remember(next);
+    if (next === this.checkpoint && tombstonesExpiredTo <= offset) return;
+    await this.#remember({ ...next, tombstonesExpiredTo: Math.min(tombstonesExpiredTo, offset) });
   }
 
-  /** Compacts what may be compacted, in as many passes as the map's size makes of it. */
+  /** The log is empty, and will copy a log in which any tombstone below the offset may have expired. */
+  async copiesLogCompactedTo(offset: number): Promise<void> {
+    if (offset > 0) await this.#remember({ ...this.checkpoint, tombstonesExpiredTo: offset });
+  }
+
+  /** Carries out the current plan, in as many passes as the size of the key map requires. */
   async run(options: CompactOptions): Promise<CompactionResult> {
-    const totals = { passes: 0, recordsRemoved: 0, bytesRead: 0, bytesWritten: 0 };
-    const truncations = this.#truncations;
-    const isOver = (): boolean => options.isOver?.() === true || truncations !== this.#truncations;
+    const job = this.#newJob(options);
     const plan = this.plan(options);
-    // Closed segments may have their last batches on their way to the disk.
-    if (plan !== undefined) await this.parts.flush();
-    for (let from = plan?.from ?? 0; plan !== undefined && from < plan.to && !isOver(); totals.passes++) {
-      const to = await this.#readKeys({ from, to: plan.to }, options, isOver, totals);
-      if (to === undefined || !(await this.#rewriteTo(to, options, isOver, totals))) break;
+    if (plan !== undefined) await this.#exclusively(() => this.#carryOut(plan, options, job));
+    return { cleanedTo: this.cleanedTo, ...job.totals };
+  }
+
+  /** Removes all but the delayed records from segments that retention would otherwise delete. False if it did not finish. */
+  async sieve(segments: readonly SegmentSummary[], now: number): Promise<boolean> {
+    const job = this.#newJob({ pace: () => Promise.resolve() });
+    const retains = (record: StoredRecord): boolean => keptUntilMs(record) > now;
+    return (await this.#exclusively(() => this.#rewrite(segments, retains, job))) === true;
+  }
+
+  #newJob({ pace, isOver }: Pick<CompactOptions, 'pace' | 'isOver'>): Job {
+    const truncations = this.#truncations;
+    return {
+      pace,
+      isOver: () => isOver?.() === true || truncations !== this.#truncations,
+      totals: { passes: 0, recordsRemoved: 0, bytesRead: 0, bytesWritten: 0 },
+    };
+  }
+
+  /** Does nothing while another job runs: two rewriters in one segment would move each other's batch boundaries. */
+  async #exclusively<T>(work: () => Promise<T>): Promise<T | undefined> {
+    if (this.#isRunning) return undefined;
+    this.#isRunning = true;
+    try {
+      // The last batches of a closed segment may still be in flight.
+      await this.parts.flush();
+      return await work();
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #carryOut(plan: CompactionPlan, options: CompactOptions, job: Job): Promise<void> {
+    if (this.#hold !== undefined && options.now >= this.#hold.untilMs) this.#hold = undefined;
+    if (plan.from === plan.to) await this.#expireTombstones(options, job);
+    for (let from = plan.from; from < plan.to; job.totals.passes++) {
+      const to = await this.#readKeys({ from, to: plan.to }, options.keys, job);
+      if (to === undefined || !(await this.#pass(to, options, job))) return;
       from = to;
     }
-    return { cleanedTo: this.cleanedTo, ...totals };
+    await this.parts.inTurn(async () => {
+      if (job.isOver()) return;
+      const { store, state, config, localStartOffset } = this.parts;
+      const range = { from: localStartOffset(), to: this.cleanedTo };
+      await store.use((database) => mergeSmallSegments(database, state().segments, range, config()));
+    });
   }
 
-  /** Where the map had to stop; undefined when the pass is given up. */
+  /** Returns the offset at which the map was full or the range ended; undefined if the pass is abandoned. */
   async #readKeys(
     range: { readonly from: number; readonly to: number },
-    { keys, pace }: CompactOptions,
-    isOver: () => boolean,
-    totals: { bytesRead: number },
+    keys: KeyMap,
+    { isOver, pace, totals }: Job,
   ): Promise<number | undefined> {
     keys.clear();
     let at = range.from;
-    const isAborted = await this.#abortedIn(range, () => !isOver() && at >= this.parts.state().logStartOffset);
+    const isThere = (): boolean => !isOver() && at >= this.parts.localStartOffset();
+    const isAborted = await this.#abortedIn(range, isThere);
     if (isAborted === undefined) return undefined;
     while (at < range.to && !keys.isFull) {
       const read = await this.parts.inTurn(async () => {
-        if (isOver() || at < this.parts.state().logStartOffset) return undefined;
+        if (!isThere()) return undefined;
         return this.parts.store.use((store) => readTurn(store, { from: at, to: range.to, keys, isAborted }));
       });
       if (read === undefined) return undefined;
@@ -126,93 +222,148 @@ export class LogCompaction {
     return at;
   }
 
-  /** False when the pass is given up. */
-  async #rewriteTo(
-    to: number,
-    options: CompactOptions,
-    isOver: () => boolean,
-    totals: { recordsRemoved: number; bytesRead: number; bytesWritten: number },
-  ): Promise<boolean> {
-    const { closed } = this.parts.state().segments;
-    const dirty = closed.filter(({ baseOffset }) => baseOffset < to);
-    if (!(await this.#rewrite(dirty, this.#sieve(to, options), options, isOver, totals))) return false;
+  /** Removes the records below `to` that the map supersedes. False if the pass is abandoned. */
+  async #pass(to: number, options: CompactOptions, job: Job): Promise<boolean> {
+    const { retains, kept } = this.#filter(to, options, options.keys);
+    const segments = this.parts.state().segments.closed.filter(({ baseOffset }) => baseOffset < to);
+    if (!(await this.#rewrite(segments, retains, job))) return false;
     return this.parts.inTurn(async () => {
-      if (isOver()) return false;
-      await this.parts.store.use((store) => this.#syncWithSummaries(store));
-      await this.#remember(afterPass(this.checkpoint, { endOffset: to, atMs: options.now }));
+      if (job.isOver()) return false;
+      const endOffset = this.#hold === undefined ? Math.min(to, kept.delayedAt) : this.cleanedTo;
+      const untilMs = Math.min(kept.delayedUntilMs, this.#hold?.untilMs ?? Infinity);
+      if (untilMs !== Infinity) this.#hold = { passedTo: to, untilMs };
+      await this.#remember(afterPass(this.checkpoint, { endOffset, atMs: options.now }, kept.tombstoneAt));
       return true;
+    });
+  }
+
+  /** Visits only the segments that may have expired tombstones, so an idle log loses them too. */
+  async #expireTombstones(input: CompactionInput, job: Job): Promise<void> {
+    const [from, to] = [this.checkpoint.firstTombstone, this.#tombstonesEnd(input)];
+    const { closed } = this.parts.state().segments;
+    const segments = closed.filter(({ baseOffset, endOffset }) => endOffset > from && baseOffset < to);
+    const { retains, kept } = this.#filter(this.cleanedTo, input);
+    if (!(await this.#rewrite(segments, retains, job))) return;
+    await this.parts.inTurn(async () => {
+      if (job.isOver()) return;
+      const firstTombstone = Math.min(kept.tombstoneAt, segments.at(-1)?.endOffset ?? to, this.cleanedTo);
+      await this.#remember({ ...this.checkpoint, firstTombstone });
     });
   }
 
   /**
-   * Takes everything out of the segments but records that wait for their time: retention would have deleted them whole.
-   * Says how many segments have changed.
+   * Tombstones below this offset may be removed. An earlier, synced pass has removed the records that they delete, so a
+   * crash cannot bring those back.
    */
-  async sieve(segments: readonly SegmentSummary[], now: number): Promise<number> {
-    const truncations = this.#truncations;
-    const isOver = (): boolean => truncations !== this.#truncations;
-    const totals = { segments: 0, recordsRemoved: 0, bytesRead: 0, bytesWritten: 0 };
-    const retains = (record: StoredRecord): boolean => {
-      const isKept = keptUntilMs(record) > now;
-      if (!isKept && record.key !== null) this.parts.removed(record.key, record.offset);
-      return isKept;
+  #tombstonesEnd({ now, followersEndOffset }: CompactionInput): number {
+    const { state, config, localStartOffset } = this.parts;
+    // A tombstone may delete a record in tiered storage, which compaction cannot remove.
+    if (localStartOffset() > state().logStartOffset) return 0;
+    const expiredTo = tombstonesEndAt(this.checkpoint, now, config().deleteRetentionMs);
+    return Math.min(expiredTo, followersEndOffset?.() ?? Infinity);
+  }
+
+  /** Decides on the records below `to`. */
+  #filter(to: number, input: CompactionInput, keys?: KeyMap): { retains: Sieve['retains']; kept: Kept } {
+    const kept: Kept = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
+    const tombstonesEnd = this.#tombstonesEnd(input);
+    const expires = (offset: number): boolean => {
+      if (offset >= tombstonesEnd) return false;
+      if (offset < this.tombstonesExpiredTo) return true;
+      // A follower may have connected since the pass began. One that connects later sees the raised offset.
+      const tombstonesExpiredTo = Math.min(tombstonesEnd, input.followersEndOffset?.() ?? Infinity);
+      if (offset >= tombstonesExpiredTo) return false;
+      this.checkpoint = { ...this.checkpoint, tombstonesExpiredTo };
+      this.#isUnsaved = true;
+      return true;
     };
-    await this.parts.flush();
-    const sieve = { retains, isProducersLast: (header: BatchHeader) => this.#isProducersLast(header) };
-    const isDone = await this.#rewrite(segments, sieve, { pace: () => Promise.resolve() }, isOver, totals);
-    if (isDone && totals.segments > 0) {
-      await this.parts.inTurn(() => this.parts.store.use((store) => this.#syncWithSummaries(store)));
-    }
-    return totals.segments;
-  }
-
-  /** False when the pass is given up. */
-  async #rewrite(
-    segments: readonly SegmentSummary[],
-    sieve: Omit<Sieve, 'isAborted'>,
-    options: Pick<CompactOptions, 'pace'>,
-    isOver: () => boolean,
-    totals: { segments?: number; recordsRemoved: number; bytesRead: number; bytesWritten: number },
-  ): Promise<boolean> {
-    for (const segment of segments) {
-      const range = { from: segment.baseOffset, to: segment.endOffset };
-      const isAborted = await this.#abortedIn(range, () => this.#has(segment));
-      // Retention has dropped the segment: there is nothing left to clean in it.
-      if (isAborted === undefined) continue;
-      const rewriter = new SegmentRewriter(segment, { ...sieve, isAborted });
-      while (!rewriter.isDone) {
-        const before = rewriter.bytesRead + rewriter.bytesWritten;
-        const isHere = await this.#step(segment, rewriter, isOver);
-        if (!isHere) break;
-        if (isOver()) return false;
-        await options.pace(rewriter.bytesRead + rewriter.bytesWritten - before);
+    const retains = (record: StoredRecord): boolean => {
+      const { key, value, offset } = record;
+      if (offset >= to) return true;
+      const isObsolete = key === null || (keys?.get(key) ?? -1) > offset;
+      if (!isObsolete && value !== null) return true;
+      const untilMs = keptUntilMs(record);
+      if (untilMs > input.now) {
+        kept.delayedAt = Math.min(kept.delayedAt, offset);
+        kept.delayedUntilMs = Math.min(kept.delayedUntilMs, untilMs);
+        return true;
       }
-      totals.recordsRemoved += rewriter.recordsRemoved;
-      totals.bytesRead += rewriter.bytesRead;
-      totals.bytesWritten += rewriter.bytesWritten;
-      if (!rewriter.isDone || !rewriter.hasChanged) continue;
-      await this.#finish(segment, rewriter.summary());
-      totals.segments = (totals.segments ?? 0) + 1;
-    }
-    return true;
+      if (isObsolete || expires(offset)) return false;
+      kept.tombstoneAt = Math.min(kept.tombstoneAt, offset);
+      return true;
+    };
+    return { retains, kept };
   }
 
-  /** False where the segment is no longer there. */
-  #step(segment: SegmentSummary, rewriter: SegmentRewriter, isOver: () => boolean): Promise<boolean> {
+  /** Rewrites the segments, frees their disk space, and syncs. False if the job is abandoned. */
+  async #rewrite(segments: readonly SegmentSummary[], retains: Sieve['retains'], job: Job): Promise<boolean> {
+    const { isOver, totals } = job;
+    const changed: SegmentSummary[] = [];
+    let unfreed: Rewritten[] = [];
+    let unfreedBytes = 0;
+    for (const segment of segments) {
+      const rewriter = await this.#rewriteSegment(segment, retains, job);
+      if (isOver()) return false;
+      totals.recordsRemoved += rewriter?.recordsRemoved ?? 0;
+      totals.bytesRead += rewriter?.bytesRead ?? 0;
+      totals.bytesWritten += rewriter?.bytesWritten ?? 0;
+      if (rewriter?.isDone !== true || !rewriter.hasChanged) continue;
+      this.parts.forgetCached(segment.endOffset);
+      if (unfreed.at(-1)?.before.endOffset !== segment.baseOffset || unfreedBytes >= MAX_SEGMENT_BYTES) {
+        await this.#free(unfreed, job);
+        [unfreed, unfreedBytes] = [[], 0];
+      }
+      unfreed.push({ before: segment, after: rewriter.summary() });
+      unfreedBytes += segment.sizeInBytes;
+      changed.push(segment);
+    }
+    await this.#free(unfreed, job);
     return this.parts.inTurn(async () => {
-      if (isOver()) return true;
-      if (!this.#has(segment)) return false;
-      await this.parts.rewriting(() => this.parts.store.use((store) => rewriter.step(store)));
+      if (isOver()) return false;
+      await this.parts.store.use(async (store) => {
+        await storeSummaries(store, this.parts.state().segments.closed, changed);
+        await store.sync();
+      });
       return true;
     });
   }
 
-  #has({ endOffset }: SegmentSummary): boolean {
-    const { segments, logStartOffset } = this.parts.state();
-    return endOffset > logStartOffset && segments.closed.some((one) => one.endOffset === endOffset);
+  /** Stops early, or returns undefined, if the job is abandoned or retention has deleted the segment. */
+  async #rewriteSegment(
+    segment: SegmentSummary,
+    retains: Sieve['retains'],
+    { isOver, pace }: Job,
+  ): Promise<SegmentRewriter | undefined> {
+    const isThere = (): boolean => !isOver() && this.#has(segment);
+    const isAborted = await this.#abortedIn({ from: segment.baseOffset, to: segment.endOffset }, isThere);
+    if (isAborted === undefined) return undefined;
+    const rewriter = new SegmentRewriter(segment, {
+      retains,
+      isAborted,
+      isProducersLast: (header) => this.#isProducersLast(header),
+      removed: ({ key, offset }) => (key === null ? undefined : this.parts.removed(key, offset)),
+      undecodable: ({ baseOffset }, error) => this.#reportUndecodable(baseOffset, error),
+      beforeWrite: async () => (this.#isUnsaved ? this.#remember(this.checkpoint) : undefined),
+    });
+    while (!rewriter.isDone) {
+      const before = rewriter.bytesRead + rewriter.bytesWritten;
+      const hasStepped = await this.parts.inTurn(async () => {
+        if (!isThere()) return false;
+        await this.parts.rewriting(() => this.parts.store.use((store) => rewriter.step(store)));
+        return true;
+      });
+      if (!hasStepped) break;
+      await pace(rewriter.bytesRead + rewriter.bytesWritten - before);
+    }
+    return rewriter;
   }
 
-  /** Tells what was aborted in the range; undefined where that is no longer there. */
+  #has({ baseOffset, endOffset }: SegmentSummary): boolean {
+    const isIt = (one: SegmentSummary): boolean => one.baseOffset === baseOffset && one.endOffset === endOffset;
+    return endOffset > this.parts.localStartOffset() && this.parts.state().segments.closed.some(isIt);
+  }
+
+  /** Recognizes the aborted batches of a range; undefined if the range is gone. */
   #abortedIn(
     { from, to }: { readonly from: number; readonly to: number },
     isThere: () => boolean,
@@ -222,32 +373,19 @@ export class LogCompaction {
     );
   }
 
-  /** The segment is smaller: that is known from now on, and its disk space is given back. */
-  #finish(before: SegmentSummary, after: SegmentSummary): Promise<void> {
-    return this.parts.inTurn(async () => {
-      this.parts.state().segments.replace(before, after);
-      this.parts.forgetCached(before.endOffset);
-      if (before.sizeInBytes - after.sizeInBytes < WORTH_FREEING_BYTES) return;
-      const range = { gte: keyAt(before.baseOffset), lt: keyAt(before.endOffset) };
+  /**
+   * Frees the disk space of adjacent segments, and only then updates their summaries. After an interruption the next pass
+   * finds the old summaries, and frees the space again.
+   */
+  async #free(segments: readonly Rewritten[], { isOver }: Job): Promise<void> {
+    const [first, last] = [segments[0], segments.at(-1)];
+    if (first === undefined || last === undefined) return;
+    await this.parts.inTurn(async () => {
+      if (isOver()) return;
+      const range = { gte: keyAt(first.before.baseOffset), lt: keyAt(last.before.endOffset) };
       await this.parts.store.use((store) => store.compactRange(range));
+      for (const { before, after } of segments) this.parts.state().segments.replace(before, after);
     });
-  }
-
-  #sieve(to: number, { keys, now }: CompactOptions): Omit<Sieve, 'isAborted'> {
-    const tombstonesEnd = tombstonesEndAt(this.checkpoint, now, this.parts.config().deleteRetentionMs);
-    // A tombstone goes only in a later pass than the one that took away what it deletes, and that pass
-    // was synced: else a crash could bring the record back without it.
-    assert(tombstonesEnd <= this.cleanedTo, 'only what is clean has a time', { tombstonesEnd });
-    return {
-      retains: ({ key, value, offset }: StoredRecord) => {
-        if (offset >= to) return true;
-        if (key === null) return false;
-        const isOver = (keys.get(key) ?? -1) > offset || (value === null && offset < tombstonesEnd);
-        if (isOver) this.parts.removed(key, offset);
-        return !isOver;
-      },
-      isProducersLast: (header: BatchHeader) => this.#isProducersLast(header),
-    };
   }
 
   #isProducersLast({ producerId, producerEpoch, lastOffset }: BatchHeader): boolean {
@@ -255,28 +393,16 @@ export class LogCompaction {
     return entry?.producerEpoch === producerEpoch && entry.batches.at(-1)?.lastOffset === lastOffset;
   }
 
-  /**
-   * Puts the sizes of compacted segments into the segment ends that opening reads, and everything on
-   * disk. Those are the last of the closed ones and every 128th before it (segment-chain.ts).
-   */
-  async #syncWithSummaries(store: KeyValueStore): Promise<void> {
-    const { closed } = this.parts.state().segments;
-    for (let last = closed.length; last > 0; last -= SUMMARIES) {
-      const offset = closed[last - 1]?.endOffset ?? 0;
-      const stored = await store.get(keyAt(offset));
-      const end = stored === undefined ? undefined : decodeSegmentEnd(stored);
-      // One that is on its way to the disk still was made after the sizes were known here.
-      if (end === undefined) continue;
-      const value = encodeSegmentEnd({ ...end, segments: closed.slice(Math.max(0, last - SUMMARIES), last) });
-      if (stored?.equals(value) !== true)
-        await store.write([{ type: 'put', key: keyAt(offset), value }], { sync: false });
-    }
-    await store.sync();
+  #reportUndecodable(baseOffset: number, error: Error): void {
+    if (this.#undecodable.has(baseOffset)) return;
+    this.#undecodable.add(baseOffset);
+    this.parts.undecodable(baseOffset, error);
   }
 
   async #remember(checkpoint: CleanerCheckpoint): Promise<void> {
     this.checkpoint = checkpoint;
     await this.parts.persist(checkpoint);
+    this.#isUnsaved = false;
   }
 }
 
@@ -303,9 +429,7 @@ async function readTurn(
     const { header, bytes: batch } = batchOf(entry, at);
     bytes += batch.length;
     if (!header.isControl && !isAborted(header)) {
-      const reader = new RecordReader(batch);
-      while (reader.remaining > 0) {
-        const { key, offset } = reader.read();
+      for (const { key, offset } of tryDecodeRecords(batch) ?? []) {
         if (offset < from || offset >= to || key === null) continue;
         // In the middle of a batch too: what is below was read, and that is all a pass may act on.
         if (keys.isFull && keys.get(key) === undefined) return { nextOffset: offset, bytes };

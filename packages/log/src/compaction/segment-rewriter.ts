@@ -18,7 +18,8 @@ import {
 } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
-import { keyAt } from '../keys.js';
+import { isDecodeError } from '../decodable.js';
+import { keyAt, keyBehindSegmentEnd } from '../keys.js';
 import { ActiveSegment } from '../segments.js';
 import type { SegmentSummary } from '../segments.js';
 import { CorruptEntry, batchOf, keyOf } from '../stored-batches.js';
@@ -31,6 +32,12 @@ export interface Sieve {
   isAborted(header: BatchHeader): boolean;
   /** Whether the batch says something of its producer that nothing later says. */
   isProducersLast(header: BatchHeader): boolean;
+  /** Called once a record has been removed from its batch. */
+  removed(record: StoredRecord): void;
+  /** Called for a batch whose records cannot be decoded. The batch stays unchanged. */
+  undecodable(header: BatchHeader, error: Error): void;
+  /** Awaited before each write. */
+  beforeWrite(): Promise<void>;
 }
 
 /** Bytes read in one turn, and gathered into one write. */
@@ -68,15 +75,19 @@ export class SegmentRewriter {
     return this.#position >= this.segment.endOffset;
   }
 
+  /** Also true if an earlier pass rewrote the segment and was interrupted before it updated the summary. */
   get hasChanged(): boolean {
-    return this.bytesWritten > 0;
+    const { sizeInBytes, recordCount } = this.segment;
+    return this.bytesWritten > 0 || this.#after.sizeInBytes !== sizeInBytes || this.#after.recordCount !== recordCount;
   }
 
   /** The next stretch. Nothing else may change the log's shape meanwhile. */
   async step(store: KeyValueStore): Promise<void> {
-    const range = { gte: keyAt(this.#position), lt: keyAt(this.segment.endOffset) };
+    // A chunk has at least one entry of any size. It must be a batch, not the end of the previous segment.
+    const start = this.#position;
+    const range = { gte: keyBehindSegmentEnd(start), lt: keyAt(this.segment.endOffset) };
     const { entries } = await store.readChunk({ ...range, chunkBytes: CHUNK_BYTES });
-    const writes = new Writes(store);
+    const writes = new Writes(store, this.sieve);
     let run: Run | undefined;
     const endRun = async (): Promise<void> => {
       if (run !== undefined) await this.#endRun(run, writes);
@@ -104,15 +115,15 @@ export class SegmentRewriter {
     await endRun();
     await writes.flush();
     this.bytesWritten += writes.bytes;
-    if (entries.length === 0)
+    if (this.#position === start)
       throw new CorruptEntry(this.#position, 'no batch is stored there, but its segment goes on');
   }
 
   /** The segment as it is now; where it ends does not change. */
   summary(): SegmentSummary {
     const { endOffset, firstTimestamp } = this.segment;
-    // segment.ms and max.compaction.lag.ms count from what came first, though it is gone.
-    return { ...this.#after.summary(), endOffset, firstTimestamp };
+    // The append times and the first timestamp stay, even if the first record is gone.
+    return { ...this.segment, ...this.#after.summary(), endOffset, firstTimestamp };
   }
 
   /** Undefined where nothing is left that must stand by itself. */
@@ -120,11 +131,28 @@ export class SegmentRewriter {
     // A marker stays: a replica that has only the records before it would wait for it forever.
     if (header.isControl) return bytes;
     const hasNone = header.recordCount === 0 || this.sieve.isAborted(header);
-    const rest = hasNone ? undefined : retainRecords(bytes, (record) => this.sieve.retains(record));
+    const rest = hasNone ? undefined : this.#retained(header, bytes);
     this.recordsRemoved += header.recordCount - (rest === undefined ? 0 : readBatchHeader(rest).recordCount);
     if (rest !== undefined) return rest;
     if (isFiller(header) || !this.sieve.isProducersLast(header)) return undefined;
     return header.recordCount === 0 ? bytes : emptyBatch(bytes);
+  }
+
+  #retained(header: BatchHeader, bytes: Buffer): Buffer | undefined {
+    const removed: StoredRecord[] = [];
+    try {
+      const rest = retainRecords(bytes, (record) => {
+        const stays = this.sieve.retains(record);
+        if (!stays) removed.push(record);
+        return stays;
+      });
+      for (const record of removed) this.sieve.removed(record);
+      return rest;
+    } catch (error) {
+      if (!isDecodeError(error)) throw error;
+      this.sieve.undecodable(header, error);
+      return bytes;
+    }
   }
 
   async #endRun(run: Run, writes: Writes): Promise<void> {
@@ -164,7 +192,10 @@ class Writes {
   #pending = 0;
   bytes = 0;
 
-  constructor(private readonly store: KeyValueStore) {}
+  constructor(
+    private readonly store: KeyValueStore,
+    private readonly sieve: Pick<Sieve, 'beforeWrite'>,
+  ) {}
 
   async add(operations: readonly StoreOperation[]): Promise<void> {
     for (const operation of operations) {
@@ -176,6 +207,7 @@ class Writes {
 
   async flush(): Promise<void> {
     if (this.#operations.length === 0) return;
+    await this.sieve.beforeWrite();
     await this.store.write(this.#operations, { sync: false });
     this.bytes += this.#pending;
     this.#operations = [];

@@ -5,12 +5,14 @@ export interface CompactionInput {
   readonly now: number;
   /** The last stable offset, where the log has transactions: nothing undecided is compacted. */
   readonly highWatermark: number;
+  /** On a leader: the lowest log end of the followers that are fetching now. Tombstones at or above it stay. */
+  readonly followersEndOffset?: () => number;
 }
 
 export interface CompactionPlan {
   /** First offset that is not known to be clean. */
   readonly from: number;
-  /** Exclusive. */
+  /** Exclusive. Equal to `from` if the only work is to remove expired tombstones. */
   readonly to: number;
   /** Dirty bytes by bytes up to `to`, 0 to 1. */
   readonly dirtyRatio: number;

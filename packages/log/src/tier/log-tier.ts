@@ -9,12 +9,16 @@
  * Protocol: docs/protocols/partition-log.md, section 10.
  */
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
+import type { KeyValueStore } from '@barnabas/store';
 import { encodeKey, keyAt, keyBehindSegmentEnd } from '../keys.js';
 import type { LogConfig } from '../log-config.js';
+import { LeaderEpochs } from '../log-state.js';
 import type { LogState } from '../log-state.js';
+import type { AbortedTransaction } from '../log-transactions.js';
 import type { StoreHandle } from '../open-stores.js';
 import { localRetainedFrom } from '../retention.js';
 import type { RetentionInput } from '../retention.js';
+import { decodeSegmentEnd } from '../segment-end.js';
 import { nameOf } from '../storage-errors.js';
 import type {
   LocalRetentionResult,
@@ -25,6 +29,8 @@ import type {
   TierCopyOptions,
   TopicPartition,
 } from '../types.js';
+import { encodeRemotePart, segmentEndsOf } from './remote-part.js';
+import type { RemotePart } from './remote-part.js';
 import { SegmentBuilder } from './remote-segment.js';
 import type { RemoteSegment } from './remote-segment.js';
 
@@ -36,6 +42,7 @@ export interface LogTierParts {
   readonly state: () => LogState;
   readonly config: () => LogConfig;
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
+  readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
   /** Runs when nothing else changes the log's shape. */
   readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
   readonly persist: (localStartOffset: number) => Promise<void>;
@@ -49,6 +56,7 @@ export class StoredLogTier implements LogTier {
   #segments: readonly RemoteSegment[] | undefined;
   /** Batches below surely are not on this disk: a crash may have left some that were to go. */
   #clearedTo = 0;
+  #hasDeclined = false;
 
   constructor(
     private readonly parts: LogTierParts,
@@ -61,7 +69,7 @@ export class StoredLogTier implements LogTier {
   }
 
   get isUsed(): boolean {
-    return this.local > 0;
+    return this.local > this.parts.state().logStartOffset;
   }
 
   get localSizeInBytes(): number {
@@ -85,12 +93,12 @@ export class StoredLogTier implements LogTier {
     this.#segments = undefined;
   }
 
-  async copy({ maxOffset, pace }: TierCopyOptions): Promise<number> {
+  async copy({ maxOffset, maxBytes = Infinity, pace }: TierCopyOptions): Promise<number> {
     const remote = this.#mustHaveRemote();
     let known = await this.#known(remote);
     let copied = 0;
     for (const { endOffset } of [...this.parts.state().segments.closed]) {
-      if (endOffset > maxOffset) break;
+      if (endOffset > maxOffset || copied >= maxBytes) break;
       const from = this.#coveredTo(known);
       if (endOffset <= from) continue;
       const builder = new SegmentBuilder();
@@ -119,6 +127,58 @@ export class StoredLogTier implements LogTier {
     for (const segment of expired) await remote.delete(segment);
     this.#segments = known.filter((segment) => !expired.includes(segment));
     return expired.length;
+  }
+
+  get canAdoptRemotePart(): boolean {
+    return this.parts.remote !== undefined && !this.#hasDeclined;
+  }
+
+  describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined> {
+    const { inTurn, state, store, abortedIn } = this.parts;
+    return inTurn(async () => {
+      if (!this.isUsed) return undefined;
+      const endOffset = this.local;
+      const stored = await store.use((database) => database.get(keyAt(endOffset)));
+      const end = stored && decodeSegmentEnd(stored);
+      if (end === undefined) return undefined;
+      const { logStartOffset, segments, epochs } = state();
+      const aborted = await abortedIn(logStartOffset, endOffset);
+      const bytes = encodeRemotePart({
+        logStartOffset,
+        segments: segments.closed.filter((segment) => segment.endOffset <= endOffset),
+        epochs: epochs.starts.filter(({ startOffset }) => startOffset < endOffset),
+        producers: end.producers,
+        open: end.transactions?.open ?? [],
+        aborted: aborted.filter(({ lastOffset }) => lastOffset < endOffset),
+      });
+      return { endOffset, bytes };
+    });
+  }
+
+  /** Throws unless this broker's remote store has every offset of a leader's remote part. The log then copies it all. */
+  async verifyRemotePart({ logStartOffset, segments, epochs }: RemotePart): Promise<void> {
+    this.#hasDeclined = true;
+    const history = new LeaderEpochs(epochs);
+    const wanted = segments.at(-1)?.endOffset ?? logStartOffset;
+    let end = logStartOffset;
+    for (const { baseOffset, endOffset, leaderEpoch } of await this.#mustHaveRemote().segments(this.parts.log)) {
+      // An object may reach beyond the remote part, into epochs that the description does not have.
+      const isOurs = endOffset > wanted || history.epochAt(endOffset - 1) === leaderEpoch;
+      if (baseOffset <= end && endOffset > end && isOurs) end = endOffset;
+    }
+    if (end < wanted) {
+      throw new BarnabasError('KAFKA_STORAGE_ERROR', `this broker's remote store has no object with offset ${end}`);
+    }
+    this.#hasDeclined = false;
+  }
+
+  /** Makes an emptied database continue after a leader's remote part. A crash leaves a valid prefix of that part. */
+  async adopt(store: KeyValueStore, part: RemotePart): Promise<void> {
+    const endOffset = part.segments.at(-1)?.endOffset ?? part.logStartOffset;
+    await this.parts.persist(endOffset);
+    this.local = endOffset;
+    this.#clearedTo = endOffset;
+    for (const operations of segmentEndsOf(part)) await store.write(operations, { sync: true });
   }
 
   async applyLocalRetention(input: RetentionInput): Promise<LocalRetentionResult> {
