@@ -11,7 +11,7 @@ import { keyAt } from './keys.js';
 import type { LogConfig } from './log-config.js';
 import type { LogState } from './log-state.js';
 import type { StoreHandle } from './open-stores.js';
-import { isDueToClose, retainedFrom } from './retention.js';
+import { retainedFrom } from './retention.js';
 import type { RetentionInput, SegmentContent } from './retention.js';
 import type { SegmentSummary } from './segments.js';
 import type { RetentionResult } from './types.js';
@@ -64,11 +64,10 @@ export class LogStart {
   }
 
   applyRetention(input: RetentionInput): Promise<StartAfterRetention> {
-    const { inTurn, state, config, closeSegment, contentOf, producerIdExpirationMs } = this.parts;
+    const { inTurn, state, config, contentOf, producerIdExpirationMs } = this.parts;
     return inTurn(async () => {
       const log = state();
       log.producers.expire(input.now, producerIdExpirationMs, log.transactions);
-      if (isDueToClose(log.segments.active, config(), input)) await closeSegment();
       const { startOffset, sieveTo } = retainedFrom(log.view, config(), input, contentOf);
       if (input.isFollower !== true) log.moveLogStart(startOffset);
       // Not than it was: a deletion that waits for its turn behind this has moved it, and not yet written it down.

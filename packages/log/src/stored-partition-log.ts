@@ -506,6 +506,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   async applyRetention(input: RetentionInput): Promise<RetentionResult> {
+    await this.closeSegmentIfDue(input);
     await this.#waiting.look(input);
     const { sieveFrom, sieveTo, ...result } = await this.#start.applyRetention(input);
     this.#keys?.logStartMoved();
