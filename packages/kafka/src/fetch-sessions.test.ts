@@ -2,7 +2,6 @@
 import { FetchSessions } from './fetch-sessions.js';
 import type { FetchRefusal, FetchTurn } from './fetch-sessions.js';
 
-const state = { highWatermark: 5, lastStableOffset: 5, logStartOffset: 0 };
 let ids: number;
 let sessions: FetchSessions;
 
@@ -47,27 +46,19 @@ const turnOf = (turn: FetchTurn | FetchRefusal): FetchTurn => {
   if ('errorCode' in turn) throw new Error(`refused with ${turn.errorCode}`);
   return turn;
 };
-const partitionsOf = (turn: FetchTurn | FetchRefusal) => turnOf(turn).partitions.map(({ partition }) => partition);
+const partitionsOf = (turn: FetchTurn | FetchRefusal) => turnOf(turn).named.map(({ partition }) => partition);
 
-test('a client names its partitions once, and hears of those with news', () => {
-  const first = turnOf(ask(0, 0, [0, 1, 2]));
-  expect(first.sessionId).toBe(1);
-  expect(first.partitions.map((one) => first.isTold(one, state, false))).toEqual([true, true, true]);
-  const second = turnOf(ask(1, 1, []));
-  expect(second.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2]);
-  expect(second.partitions.map((one) => second.isTold(one, state, one.partition === 0))).toEqual([true, false, false]);
-  // That which had records is last, so that the others have their turn under a limit of bytes.
-  const third = turnOf(ask(1, 2, [3], [1]));
-  expect(third.partitions.map(({ partition }) => partition)).toEqual([2, 0, 3]);
-  const moved = { ...state, highWatermark: 6 };
-  expect(third.partitions.map((one) => third.isTold(one, moved, false))).toEqual([true, true, true]);
+test('after the first request a client names only what has changed', () => {
+  expect(ask(0, 0, [0, 1, 2])).toMatchObject({ sessionId: 1, isIncremental: false });
+  expect(ask(1, 1, [])).toEqual({ sessionId: 1, isIncremental: true, named: [], forgotten: [] });
+  expect(ask(1, 2, [3], [1])).toMatchObject({ named: [{ key: 't/3' }], forgotten: ['t/1'] });
 });
 
 test('what is not the next request of the session is refused, and the client begins anew', () => {
   expect(ask(7, 1, [])).toEqual({ errorCode: 70 });
   ask(0, 0, [0]);
   expect(ask(1, 2, [])).toEqual({ errorCode: 71 });
-  expect(partitionsOf(ask(1, 1, []))).toEqual([0]);
+  expect(partitionsOf(ask(1, 1, [0]))).toEqual([0]);
   expect(turnOf(ask(1, 0, [4])).sessionId).toBe(2);
   expect(ask(1, 2, [])).toEqual({ errorCode: 70 });
 });
@@ -78,13 +69,13 @@ test('a session does not grow without end', () => {
   expect(ask(1, 1, many(6_000))).toEqual({ errorCode: 70 });
   expect(ask(1, 2, [])).toEqual({ errorCode: 70 });
   const all = turnOf(ask(0, 0, [...many(0), ...many(6_000)]));
-  expect([all.sessionId, all.partitions.length]).toEqual([0, 12_000]);
+  expect([all.sessionId, all.named.length]).toEqual([0, 12_000]);
 });
 
 test('a client without a session is told of all that it names', () => {
   ask(0, 0, [0]);
   const last = turnOf(ask(1, -1, [1, 2]));
   expect([last.sessionId, partitionsOf(last)]).toEqual([0, [1, 2]]);
-  expect(last.partitions.map((one) => last.isTold(one, state, false))).toEqual([true, true]);
+  expect(last.isIncremental).toBe(false);
   expect(ask(1, 1, [])).toEqual({ errorCode: 70 });
 });

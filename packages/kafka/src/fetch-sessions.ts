@@ -1,7 +1,7 @@
 /**
- * The fetch session of a connection (KIP-227): a client names its partitions once, and then only those that it has read of or
- * that have changed; answers name only those with news. One connection has one session. A client that comes back over another
- * one is told that its session is not known, and begins a new one.
+ * The fetch session of a connection (KIP-227). A client names its partitions once, and afterwards only those whose
+ * position has changed. A connection has one session: a client that reconnects is told that its session is unknown, and
+ * starts a new one. Owns the session's id, epoch and size limit; fetching.ts holds the state of the partitions.
  */
 import type { KEYS } from './messages/table.js';
 import type { Requests } from './messages/types.js';
@@ -9,6 +9,8 @@ import type { Requests } from './messages/types.js';
 type Request = Requests[typeof KEYS.fetch];
 
 export interface AskedPartition {
+  /** Identifies the partition as the client names it. */
+  readonly key: string;
   /** As the client names it; empty where it uses the id. */
   readonly topic: string;
   readonly topicId: string;
@@ -19,24 +21,15 @@ export interface AskedPartition {
   readonly maxBytes: number;
 }
 
-/** What the client was told of a partition last. */
-export interface ToldState {
-  readonly highWatermark: number;
-  readonly lastStableOffset: number;
-  readonly logStartOffset: number;
-}
-
-interface Entry {
-  asked: AskedPartition;
-  told: ToldState | undefined;
-}
-
+/** What a request changes in the set of partitions that the client fetches. */
 export interface FetchTurn {
-  /** 0: there is no session. */
+  /** 0 if there is no session. */
   readonly sessionId: number;
-  readonly partitions: readonly AskedPartition[];
-  /** Whether the answer names the partition. In a session those come last next time that had records now, so that all get their turn. */
-  readonly isTold: (partition: AskedPartition, state: ToldState, hasNews: boolean) => boolean;
+  /** The partitions of earlier requests still count. Otherwise `named` is the whole set. */
+  readonly isIncremental: boolean;
+  readonly named: readonly AskedPartition[];
+  /** The keys of partitions that leave the session. */
+  readonly forgotten: readonly string[];
 }
 
 /** The client begins a new session. */
@@ -50,79 +43,56 @@ const [NO_SESSION, NEW_SESSION] = [-1, 0];
 const MAX_EPOCH = 2 ** 31 - 1;
 /** What a node keeps for one connection. A client with more names them all each time. */
 const MAX_PARTITIONS = 10_000;
-const everything = (): boolean => true;
 
 export class FetchSessions {
   #id = 0;
   #epoch = 0;
-  readonly #entries = new Map<string, Entry>();
+  readonly #keys = new Set<string>();
 
   /** `newId`: a positive number that other sessions do not have. */
   constructor(private readonly newId: () => number) {}
 
   turn(request: Request): FetchTurn | FetchRefusal {
-    const asked = partitionsOf(request);
+    const named = partitionsOf(request);
     const { sessionId, sessionEpoch, forgottenTopicsData } = request;
     if (sessionEpoch === NO_SESSION || sessionEpoch === NEW_SESSION) {
-      if (sessionId === this.#id || sessionEpoch === NEW_SESSION) this.#clear();
-      if (sessionEpoch === NO_SESSION || asked.length === 0 || asked.length > MAX_PARTITIONS) {
-        return { sessionId: 0, partitions: asked, isTold: everything };
+      // Also a session that the client does not name: the partitions of this request replace those of the connection.
+      this.#clear();
+      if (sessionEpoch === NEW_SESSION && named.length > 0 && named.length <= MAX_PARTITIONS) {
+        this.#id = this.newId();
+        this.#epoch = 1;
+        for (const { key } of named) this.#keys.add(key);
       }
-      this.#id = this.newId();
-      this.#epoch = 1;
-      for (const one of asked) this.#entries.set(nameOf(one), { asked: one, told: undefined });
-      return { sessionId: this.#id, partitions: asked, isTold: (one, state) => this.#tell(one, state, true) };
+      return { sessionId: this.#id, isIncremental: false, named, forgotten: [] };
     }
     if (this.#id === 0 || sessionId !== this.#id) return { errorCode: FETCH_SESSION_ID_NOT_FOUND };
     if (sessionEpoch !== this.#epoch) return { errorCode: INVALID_FETCH_SESSION_EPOCH };
     this.#epoch = this.#epoch === MAX_EPOCH ? 1 : this.#epoch + 1;
-    for (const { topic, topicId, partitions } of forgottenTopicsData) {
-      for (const partition of partitions) this.#entries.delete(nameOf({ topic, topicId, partition }));
-    }
-    for (const one of asked) {
-      const known = this.#entries.get(nameOf(one));
-      if (known === undefined) this.#entries.set(nameOf(one), { asked: one, told: undefined });
-      else known.asked = one;
-    }
-    if (this.#entries.size > MAX_PARTITIONS) {
+    const forgotten = forgottenTopicsData.flatMap(({ topic, topicId, partitions }) =>
+      partitions.map((partition) => keyOf(topic, topicId, partition)),
+    );
+    for (const key of forgotten) this.#keys.delete(key);
+    for (const { key } of named) this.#keys.add(key);
+    if (this.#keys.size > MAX_PARTITIONS) {
       this.#clear();
       return { errorCode: FETCH_SESSION_ID_NOT_FOUND };
     }
-    const partitions = [...this.#entries.values()].map((entry) => entry.asked);
-    return { sessionId: this.#id, partitions, isTold: (...told) => this.#tell(...told) };
-  }
-
-  #tell(asked: AskedPartition, state: ToldState, hasNews: boolean): boolean {
-    const name = nameOf(asked);
-    const entry = this.#entries.get(name);
-    if (entry === undefined) return true;
-    const { told } = entry;
-    const isTold =
-      hasNews ||
-      told?.highWatermark !== state.highWatermark ||
-      told.lastStableOffset !== state.lastStableOffset ||
-      told.logStartOffset !== state.logStartOffset;
-    if (!isTold) return false;
-    entry.told = state;
-    if (hasNews) {
-      this.#entries.delete(name);
-      this.#entries.set(name, entry);
-    }
-    return true;
+    return { sessionId: this.#id, isIncremental: true, named, forgotten };
   }
 
   #clear(): void {
     this.#id = 0;
-    this.#entries.clear();
+    this.#keys.clear();
   }
 }
 
-const nameOf = ({ topic, topicId, partition }: Pick<AskedPartition, 'topic' | 'topicId' | 'partition'>): string =>
+const keyOf = (topic: string, topicId: string, partition: number): string =>
   `${topicId === '' ? topic : topicId}/${partition}`;
 
 function partitionsOf({ topics }: Request): AskedPartition[] {
   return topics.flatMap(({ topic, topicId, partitions }) =>
     partitions.map(({ partition, fetchOffset, currentLeaderEpoch, lastFetchedEpoch, partitionMaxBytes }) => ({
+      key: keyOf(topic, topicId, partition),
       topic,
       topicId,
       partition,

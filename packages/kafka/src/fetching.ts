@@ -1,13 +1,17 @@
 /**
- * What a Kafka client fetches over one connection. Kafka's clients ask again and again, Barnabas pushes: so each partition
- * has a stream of its own that reads ahead by a window (partition-reader.ts), and a request takes what is there.
+ * Serves the Fetch requests of one connection. Kafka's clients poll and Barnabas pushes, so each partition has a reader
+ * that buffers a window of batches (partition-reader.ts), and a request takes what is buffered.
+ *
+ * An incremental request costs time only for the partitions that it names and those that have changed, however many the
+ * session has.
  */
+import { atEndOfTurn } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { gathered, numbered } from './apis.js';
+import { numbered } from './apis.js';
 import { FetchSessions } from './fetch-sessions.js';
-import type { AskedPartition } from './fetch-sessions.js';
+import type { AskedPartition, FetchTurn } from './fetch-sessions.js';
 import { LeaderHints } from './leader-hints.js';
 import type { Given } from './messages/codec.js';
 import type { KEYS } from './messages/table.js';
@@ -38,166 +42,258 @@ export interface OpenReaders {
 
 /** Read ahead of all clients of a node: each partition has its share, from 64 KiB to 2 MiB. */
 const TOTAL_BYTES = 256 * 1024 * 1024;
-const LEAST_WINDOW_BYTES = 64 * 1024;
-const LARGEST_WINDOW_BYTES = 2 * 1024 * 1024;
-/** A partition that was not asked for so long is another's now, or paused. */
+const MIN_WINDOW_BYTES = 64 * 1024;
+const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
+/** The reader of a partition that the client has not fetched for this long is closed. */
 const IDLE_MS = 30_000;
-/** A request waits so long for partitions that it is the first to ask for, even if others have records. */
+/** A request waits this long for the first message of new readers, even if other partitions have records. */
 const OPENING_MS = 200;
 const MAX_PARTITIONS = 4_000;
 const MAX_SESSION_ID = 2 ** 31 - 1;
 const READ_COMMITTED = 1;
 const NO_REPLICA = -1;
 
-/** A partition of a request, and who reads it: its topic may not be known. */
-interface Wanted {
-  readonly asked: AskedPartition;
-  readonly topic: string;
-  readonly reader: PartitionReader | BarnabasError;
+type PartitionResponse = NonNullable<NonNullable<Response['responses']>[number]['partitions']>[number];
+
+/** A partition that the client fetches, or fetched recently. */
+interface Slot {
+  asked: AskedPartition;
+  /** Empty if the topic id is unknown. */
+  topic: string;
+  reader: PartitionReader | undefined;
+  /** Why there is no reader. */
+  error: BarnabasError | undefined;
+  /** It is in the session, or in the current request. Java's client leaves out partitions for which it has records. */
+  isWanted: boolean;
+  wantedAtMs: number;
+  /** The offsets in the last response that included it. */
+  reported:
+    | { readonly highWatermark: number; readonly lastStableOffset: number; readonly logStartOffset: number }
+    | undefined;
 }
 
 export class Fetching {
-  readonly #readers = new Map<string, PartitionReader>();
+  readonly #slots = new Map<string, Slot>();
+  /** Wanted partitions that may have something to report, in the order in which they are served. */
+  readonly #changed = new Set<Slot>();
+  /** Partitions whose reader may not be at the client's position: they were served, or have failed. */
+  readonly #unconfirmed = new Set<Slot>();
   readonly #sessions: FetchSessions;
-  /** A request that waits for more. */
-  #news: (() => void) | undefined;
+  #readers = 0;
+  #isCommitted = false;
+  #sweptAtMs: number;
+  /** Wakes the request that is waiting. */
+  #onChange: (() => void) | undefined;
 
   constructor(private readonly ports: FetchingPorts) {
-    const { open } = ports;
+    const { open, clock } = ports;
     this.#sessions = new FetchSessions(() => (open.sessions = (open.sessions % MAX_SESSION_ID) + 1));
+    this.#sweptAtMs = clock.monotonic();
   }
 
   async fetch(request: Request): Promise<Response> {
-    const { clock, cluster } = this.ports;
+    const { clock, timers } = this.ports;
     const turn = this.#sessions.turn(request);
     if ('errorCode' in turn) return turn;
-    const wanted = turn.partitions.map((asked) => this.#wantedOf(asked, request));
     const now = clock.monotonic();
-    const readers = wanted.flatMap(({ reader }) => (reader instanceof PartitionReader ? reader : []));
-    const opened = readers.filter(({ askedAtMs }) => askedAtMs === undefined);
-    for (const reader of readers) reader.askedAtMs = now;
-    for (const reader of this.#readers.values()) if (now - (reader.askedAtMs ?? now) > IDLE_MS) this.#forget(reader);
-    await this.#until(() => !opened.some(({ isOpening }) => isOpening), OPENING_MS);
-    // Who names no partition, as to end a session, waits for none; nor does who has an error to hear.
-    if (readers.length > 0 && readers.length === wanted.length) {
-      await this.#until(() => areReady(readers, request.minBytes), now + request.maxWaitMs - clock.monotonic());
+    const opening = this.#prepare(turn, request, now);
+    await this.#until(() => {
+      while (opening.at(-1)?.isOpening === false) opening.pop();
+      return opening.length === 0;
+    }, OPENING_MS);
+    // A request without partitions, such as one that closes a session, does not wait.
+    if (turn.isIncremental || turn.named.length > 0) {
+      const waiting = this.#until(() => this.#isReady(request.minBytes), now + request.maxWaitMs - clock.monotonic());
+      // One write commits many partitions, and the first of them ends the wait.
+      await waiting?.then(() => new Promise<void>((resolve) => atEndOfTurn(timers, resolve)));
     }
-    const hints = new LeaderHints(cluster);
-    let left = request.maxBytes;
-    const told = wanted.flatMap((one) => {
-      const answer = this.#take(one, left, left === request.maxBytes, hints);
-      left -= answer.size;
-      const hasNews = answer.size > 0 || answer.hasEnded;
-      return turn.isTold(one.asked, answer, hasNews) ? { ...one.asked, answer } : [];
-    });
-    const responses = gathered(told.map((one) => ({ ...one, topic: one.topicId || one.topic, name: one.topic }))).map(
-      ({ partitions }) => {
-        const [{ name, topicId } = { name: '', topicId: '' }] = partitions;
-        return { topic: name, topicId, partitions: partitions.map(({ answer }) => answer) };
-      },
-    );
-    return { sessionId: turn.sessionId, responses, nodeEndpoints: hints.nodeEndpoints };
+    return this.#respond(turn, request.maxBytes);
   }
 
   close(): void {
-    for (const reader of this.#readers.values()) reader.close();
-    this.#readers.clear();
-    this.#news?.();
+    for (const slot of this.#slots.values()) this.#closeReader(slot);
+    this.#slots.clear();
+    this.#onChange?.();
   }
 
-  #wantedOf(asked: AskedPartition, { isolationLevel, rackId }: Request): Wanted {
-    const { cluster } = this.ports;
-    const topic = asked.topicId === '' ? asked.topic : cluster.metadata.topicName(asked.topicId);
-    if (topic === undefined) return { asked, topic: '', reader: unknownId(asked.topicId) };
+  /** Applies the request to the set of partitions, and returns the readers that it has opened. */
+  #prepare({ isIncremental, named, forgotten }: FetchTurn, request: Request, now: number): PartitionReader[] {
+    if (!isIncremental) for (const slot of this.#slots.values()) this.#unwant(slot, now);
+    for (const key of forgotten) {
+      const slot = this.#slots.get(key);
+      if (slot !== undefined) this.#unwant(slot, now);
+    }
+    for (const asked of named) {
+      const slot = this.#slots.get(asked.key) ?? newSlot(asked);
+      this.#slots.set(asked.key, slot);
+      slot.asked = asked;
+      if (!slot.isWanted) this.#changed.add(slot);
+      slot.isWanted = true;
+      this.#unconfirmed.add(slot);
+    }
+    const isCommitted = request.isolationLevel === READ_COMMITTED;
+    if (isCommitted !== this.#isCommitted) for (const slot of this.#slots.values()) this.#unconfirmed.add(slot);
+    this.#isCommitted = isCommitted;
+    this.#sweep(now);
+    const opened: PartitionReader[] = [];
+    for (const slot of this.#unconfirmed) {
+      if (!slot.isWanted || slot.reader?.goesOn(slot.asked, isCommitted) === true) continue;
+      this.#open(slot, request.rackId);
+      if (slot.reader !== undefined) opened.push(slot.reader);
+    }
+    this.#unconfirmed.clear();
+    return opened;
+  }
+
+  #unwant(slot: Slot, now: number): void {
+    if (!slot.isWanted) return;
+    slot.isWanted = false;
+    slot.wantedAtMs = now;
+    slot.reported = undefined;
+    this.#changed.delete(slot);
+    if (slot.reader === undefined) this.#slots.delete(slot.asked.key);
+  }
+
+  #sweep(now: number): void {
+    if (now - this.#sweptAtMs < IDLE_MS / 4) return;
+    this.#sweptAtMs = now;
+    for (const slot of this.#slots.values()) {
+      if (slot.isWanted || now - slot.wantedAtMs <= IDLE_MS) continue;
+      this.#closeReader(slot);
+      this.#slots.delete(slot.asked.key);
+    }
+  }
+
+  #open(slot: Slot, rack: string): void {
+    const { topic: name, topicId } = slot.asked;
+    const topic = topicId === '' ? name : this.ports.cluster.metadata.topicName(topicId);
+    this.#closeReader(slot);
+    this.#changed.add(slot);
+    slot.topic = topic ?? '';
+    slot.error = undefined;
     try {
-      return { asked, topic, reader: this.#readerOf(topic, asked, isolationLevel === READ_COMMITTED, rackId) };
+      if (topic === undefined) throw unknownId(topicId);
+      slot.reader = this.#newReader(slot, rack);
+      this.#readers++;
     } catch (error) {
-      return { asked, topic, reader: toBarnabasError(error) };
+      slot.error = toBarnabasError(error);
     }
   }
 
-  /** What the client gets of a partition: so many bytes at most, but for the first batch of the answer (KIP-74). */
-  #take({ asked, topic, reader }: Wanted, maxBytes: number, isFirst: boolean, hints: LeaderHints) {
-    const { partition: partitionIndex } = asked;
-    if (!(reader instanceof PartitionReader)) {
-      const nothing = { highWatermark: -1, lastStableOffset: -1, logStartOffset: -1, records: [], size: 0 };
-      return { partitionIndex, ...nothing, errorCode: numbered(reader).code, hasEnded: true };
-    }
-    const { pieces: records, size } = reader.take(Math.min(maxBytes, asked.maxBytes), isFirst);
-    const { highWatermark, lastStableOffset, logStartOffset } = reader;
-    const state = { partitionIndex, highWatermark, lastStableOffset, logStartOffset, records, size };
-    if (size > 0 || reader.bytes > 0 || !reader.hasEnded) return { ...state, errorCode: 0, hasEnded: false };
-    // Told once: the next request begins again.
-    this.#forget(reader);
-    const { error, diverging, preferredReplica } = reader;
-    if (preferredReplica !== undefined) {
-      return { ...state, errorCode: 0, preferredReadReplica: preferredReplica, hasEnded: true };
-    }
-    if (diverging !== undefined && asked.lastFetchedEpoch >= 0) {
-      const divergingEpoch = { epoch: diverging.leaderEpoch, endOffset: diverging.endOffset };
-      return { ...state, errorCode: 0, divergingEpoch, hasEnded: true };
-    }
-    const errorCode = error === undefined ? 0 : numbered(error).code;
-    return {
-      ...state,
-      errorCode,
-      preferredReadReplica: NO_REPLICA,
-      ...hints.of(errorCode, topic, partitionIndex),
-      hasEnded: true,
-    };
-  }
-
-  #readerOf(topic: string, asked: AskedPartition, isCommitted: boolean, rack: string): PartitionReader {
+  #newReader(slot: Slot, rack: string): PartitionReader {
     const { cluster, channel, ownChannel, open } = this.ports;
-    const { partition } = asked;
-    const id = `${topic}/${partition}`;
-    const known = this.#readers.get(id);
-    if (known?.goesOn(asked, isCommitted) === true) return known;
-    known?.close();
-    if (known === undefined && this.#readers.size >= MAX_PARTITIONS) {
-      throw new BarnabasError('INVALID_REQUEST', `one connection may fetch ${MAX_PARTITIONS} partitions`);
+    const { asked, topic } = slot;
+    if (this.#readers >= MAX_PARTITIONS) {
+      throw new BarnabasError('INVALID_REQUEST', `one connection may fetch at most ${MAX_PARTITIONS} partitions`);
     }
     const share = Math.floor(TOTAL_BYTES / (open.count + 1));
-    const windowBytes = Math.max(LEAST_WINDOW_BYTES, Math.min(LARGEST_WINDOW_BYTES, share));
-    const isDirect = ownChannel !== undefined && cluster.isDirect(topic, partition);
-    // A client can only be sent to a nearer replica that it reaches.
+    const windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(MAX_WINDOW_BYTES, share));
+    const isDirect = ownChannel !== undefined && cluster.isDirect(topic, asked.partition);
+    // A client can only be sent to a nearer replica that it can reach.
     const isNearest = isDirect && rack !== '' && cluster.metadata.brokers?.isComplete() === true;
-    const reader = new PartitionReader(
-      id,
-      { ...asked, topic, isCommitted, windowBytes, checksEpoch: isDirect, rack: isNearest ? rack : '' },
-      { channel: isDirect ? ownChannel : channel, open, onNews: () => this.#news?.() },
+    const onNews = (): void => {
+      if (!slot.isWanted) return;
+      this.#changed.add(slot);
+      this.#onChange?.();
+    };
+    const terms = { isCommitted: this.#isCommitted, windowBytes, checksEpoch: isDirect, rack: isNearest ? rack : '' };
+    return new PartitionReader(
+      { ...asked, topic, ...terms },
+      { channel: isDirect ? ownChannel : channel, open, onNews },
     );
-    this.#readers.set(id, reader);
-    return reader;
   }
 
-  #forget(reader: PartitionReader): void {
-    reader.close();
-    if (this.#readers.get(reader.id) === reader) this.#readers.delete(reader.id);
+  #closeReader(slot: Slot): void {
+    if (slot.reader === undefined) return;
+    slot.reader.close();
+    slot.reader = undefined;
+    this.#readers--;
+  }
+
+  /** Whether enough bytes are buffered, or a partition has an error to report. */
+  #isReady(minBytes: number): boolean {
+    let buffered = 0;
+    for (const { reader } of this.#changed) {
+      buffered += reader?.bytes ?? 0;
+      if (reader === undefined || reader.hasEnded || buffered >= Math.max(1, minBytes)) return true;
+    }
+    return false;
+  }
+
+  #respond({ sessionId, isIncremental }: FetchTurn, maxBytes: number): Response {
+    const hints = new LeaderHints(this.ports.cluster);
+    const topics = new Map<string, { topic: string; topicId: string; partitions: PartitionResponse[] }>();
+    const served: Slot[] = [];
+    let left = maxBytes;
+    for (const slot of this.#changed) {
+      const { reader, asked } = slot;
+      const { pieces, size } = reader?.take(Math.min(left, asked.maxBytes), left === maxBytes) ?? NOTHING;
+      const hasFailed = reader === undefined || (size === 0 && reader.bytes === 0 && reader.hasEnded);
+      left -= size;
+      if (size > 0) served.push(slot);
+      if (size > 0 || hasFailed) this.#unconfirmed.add(slot);
+      if (size > 0 || hasFailed || reader.bytes === 0) this.#changed.delete(slot);
+      if (isIncremental && size === 0 && !hasFailed && isReported(slot, reader)) continue;
+      const { highWatermark = -1, lastStableOffset = -1, logStartOffset = -1 } = reader ?? {};
+      const response = {
+        partitionIndex: asked.partition,
+        highWatermark,
+        lastStableOffset,
+        logStartOffset,
+        records: pieces,
+        errorCode: 0,
+      };
+      slot.reported = { highWatermark, lastStableOffset, logStartOffset };
+      const { topic, topicId } = asked;
+      const entry = topics.get(topicId || topic) ?? { topic, topicId, partitions: [] };
+      topics.set(topicId || topic, entry);
+      entry.partitions.push(hasFailed ? { ...response, ...failureOf(slot, hints) } : response);
+      // The failure is reported once. The next request opens a new reader.
+      if (hasFailed) this.#closeReader(slot);
+    }
+    // Those with more to send go last, so that every partition gets its turn under max_bytes.
+    for (const slot of served) if (slot.reader?.bytes !== 0 || slot.reader.hasEnded) this.#changed.add(slot);
+    return { sessionId, responses: [...topics.values()], nodeEndpoints: hints.nodeEndpoints };
   }
 
   #until(isReady: () => boolean, ms: number): Promise<void> | undefined {
     if (isReady()) return undefined;
     return new Promise((resolve) => {
-      const done = () => {
+      const done = (): void => {
         timer.cancel();
-        this.#news = undefined;
+        this.#onChange = undefined;
         resolve();
       };
       const timer = this.ports.timers.after(Math.max(0, ms), done);
-      this.#news = () => {
-        if (isReady()) done();
+      this.#onChange = () => {
+        if (isReady() || this.#slots.size === 0) done();
       };
     });
   }
 }
 
-/** There is enough, or a partition has ended. */
-function areReady(readers: readonly PartitionReader[], minBytes: number): boolean {
-  let waiting = 0;
-  for (const reader of readers) {
-    if (reader.hasEnded) return true;
-    waiting += reader.bytes;
+const NOTHING: ReturnType<PartitionReader['take']> = { pieces: [], size: 0 };
+
+function newSlot(asked: AskedPartition): Slot {
+  return { asked, topic: '', reader: undefined, error: undefined, isWanted: false, wantedAtMs: 0, reported: undefined };
+}
+
+function isReported({ reported }: Slot, reader: PartitionReader): boolean {
+  return (
+    reported?.highWatermark === reader.highWatermark &&
+    reported.lastStableOffset === reader.lastStableOffset &&
+    reported.logStartOffset === reader.logStartOffset
+  );
+}
+
+/** The fields that say why a partition cannot be read here. */
+function failureOf({ asked, topic, reader, error }: Slot, hints: LeaderHints): Partial<PartitionResponse> {
+  if (reader === undefined) return { errorCode: numbered(error).code };
+  const { diverging, preferredReplica } = reader;
+  if (preferredReplica !== undefined) return { preferredReadReplica: preferredReplica };
+  if (diverging !== undefined && asked.lastFetchedEpoch >= 0) {
+    return { divergingEpoch: { epoch: diverging.leaderEpoch, endOffset: diverging.endOffset } };
   }
-  return waiting >= Math.max(1, minBytes);
+  const errorCode = reader.error === undefined ? 0 : numbered(reader.error).code;
+  return { errorCode, preferredReadReplica: NO_REPLICA, ...hints.of(errorCode, topic, asked.partition) };
 }

@@ -18,7 +18,7 @@ function readerOf(...sizes: readonly number[]): PartitionReader {
   const channel = { client: () => ({ fetch: () => stream }) } as unknown as Channel;
   const place = { topic: 'clicks', topicId: '', partition: 0, offset: 0, leaderEpoch: -1, lastFetchedEpoch: -1 };
   const terms = { ...place, checksEpoch: false, isCommitted: false, windowBytes: 1_000_000, rack: '' };
-  const reader = new PartitionReader('clicks/0', terms, { channel, open: { count: 0 }, onNews: () => undefined });
+  const reader = new PartitionReader(terms, { channel, open: { count: 0 }, onNews: () => undefined });
   const batches = Buffer.concat(sizes.map((size, offset) => batchOf(offset, size)));
   push(v1.FetchResponse.create({ batches, nextOffset: sizes.length }));
   return reader;

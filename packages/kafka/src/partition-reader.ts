@@ -3,7 +3,7 @@ import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } f
 import type { Channel, MessageStream } from '@barnabas/rpc';
 import type { AskedPartition } from './fetch-sessions.js';
 
-interface ReaderTerms extends Omit<AskedPartition, 'maxBytes'> {
+interface ReaderTerms extends Omit<AskedPartition, 'key' | 'maxBytes'> {
   /** The leader is to be of the epoch that the client knows. */
   readonly checksEpoch: boolean;
   readonly isCommitted: boolean;
@@ -32,7 +32,9 @@ export class PartitionReader {
   readonly #leaderEpoch: number;
   readonly #messages: Batches[] = [];
   readonly #stream: MessageStream<v1.FetchResponse, v1.FetchRequest>;
-  askedAtMs: number | undefined;
+  /** Credit is returned in portions of this size, not with every response. */
+  readonly #grantBytes: number;
+  #takenBytes = 0;
   bytes = 0;
   /** It has yet to hear of the partition, or to get the first of the records that are there. */
   isOpening = true;
@@ -48,13 +50,13 @@ export class PartitionReader {
   logStartOffset = -1;
 
   constructor(
-    readonly id: string,
     { isCommitted, windowBytes, checksEpoch, ...place }: ReaderTerms,
     { channel, open, onNews }: ReaderPorts,
   ) {
     this.#position = place.offset;
     this.#isCommitted = isCommitted;
     this.#leaderEpoch = place.leaderEpoch;
+    this.#grantBytes = windowBytes / 4;
     open.count += 1;
     this.#stream = channel.client(v1.LogServiceDefinition).fetch();
     this.#stream.handle({
@@ -81,7 +83,7 @@ export class PartitionReader {
   }
 
   /** Whether the client goes on where this reader is. */
-  goesOn({ offset, leaderEpoch }: AskedPartition, isCommitted: boolean): boolean {
+  goesOn({ offset, leaderEpoch }: Pick<AskedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
     return this.#position === offset && this.#isCommitted === isCommitted && this.#leaderEpoch >= leaderEpoch;
   }
 
@@ -100,7 +102,11 @@ export class PartitionReader {
       if (rest !== undefined) break;
     }
     this.bytes -= size;
-    if (size > 0 && !this.hasEnded) this.#grant(size);
+    this.#takenBytes += size;
+    if (this.#takenBytes >= this.#grantBytes && !this.hasEnded) {
+      this.#grant(this.#takenBytes);
+      this.#takenBytes = 0;
+    }
     return { pieces, size };
   }
 
