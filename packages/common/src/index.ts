@@ -7,6 +7,7 @@ export * from './event-queue.js';
 export * from './logger.js';
 export * from './machines.js';
 export * from './metrics.js';
+export type * from './port-probe.js';
 export * from './purgatory.js';
 export * from './random.js';
 export * from './time.js';

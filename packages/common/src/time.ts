@@ -15,6 +15,17 @@ export interface Timer {
 export interface Timers {
   /** Runs `callback` once after at least `delayMs` (0 or more). A pending timer keeps no process alive. */
   after(delayMs: number, callback: () => void): Timer;
+  /** Runs `callback` after the I/O events that are ready now. Use it through `atEndOfTurn`. */
+  afterIo?(callback: () => void): void;
+}
+
+/**
+ * Runs `callback` at the end of the current turn of the event loop, so that it can handle everything that the turn
+ * brings in one batch. Virtual time has no turns, so there it runs in a microtask.
+ */
+export function atEndOfTurn(timers: Timers, callback: () => void): void {
+  if (timers.afterIo === undefined) void Promise.resolve().then(callback);
+  else timers.afterIo(callback);
 }
 
 /** A clock and timers that move only when told to. Due timers run in order of deadline, then of creation. */

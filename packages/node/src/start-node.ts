@@ -18,6 +18,7 @@ import {
   systemClock,
   systemRandom,
   systemTimers,
+  tcpProbe,
 } from '@barnabas/common/node';
 import type { HttpServer, HttpServerOptions, HttpTls, MetricsPage } from '@barnabas/common/node';
 import { createController } from '@barnabas/controller';
@@ -293,7 +294,7 @@ async function loadEdges(
 }
 
 function createEnvironment(logger: Logger, metrics: Metrics): Environment {
-  return { clock: systemClock, timers: systemTimers, random: systemRandom, logger, metrics };
+  return { clock: systemClock, timers: systemTimers, random: systemRandom, probe: tcpProbe, logger, metrics };
 }
 
 function tracerOf({ node }: NodeConfig, roles: readonly RoleName[], logger: Logger): OtlpTracer | undefined {

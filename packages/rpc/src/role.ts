@@ -2,7 +2,7 @@
  * A role: what a process runs. A composition root binds a role's services to a server first, with
  * health NOT_SERVING, then starts the role, then reports its services as serving, and the node once it is ready.
  */
-import type { Clock, Logger, Metrics, Random, Timers, Tracer } from '@barnabas/common';
+import type { Clock, Logger, Metrics, PortProbe, Random, Timers, Tracer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceDefinition } from './types.js';
 
@@ -15,6 +15,8 @@ export interface Environment {
   readonly metrics: Metrics;
   /** Absent where tracing is off. */
   readonly tracer?: Tracer | undefined;
+  /** Without it, a dead broker is noticed only when its session expires. */
+  readonly probe?: PortProbe | undefined;
 }
 
 /** A service and what answers its calls. */

@@ -215,7 +215,11 @@ class Broker implements Role {
       service(v1.ShareServiceDefinition, this.#shares.handlers, this.#fail),
       schemaService(this.#schemas, this.#fail),
       this.#metadataService.registration,
-      replicationService(() => (this.#serves ? this.#node?.leaderSide : undefined), this.#fail),
+      replicationService(
+        () => (this.#serves ? this.#node?.leaderSide : undefined),
+        options.environment.timers,
+        this.#fail,
+      ),
       adminForwarder({
         source,
         controller: this.#controller,
@@ -334,7 +338,12 @@ class Broker implements Role {
       mirrorController: this.#controller,
       controller: this.#controller,
       replication: {
-        openStream: brokerStreams(this.options.connector, () => this.#follower.image, this.options.interBrokerListener),
+        openStream: brokerStreams(
+          this.options.connector,
+          this.#environment.timers,
+          () => this.#follower.image,
+          this.options.interBrokerListener,
+        ),
         controller: this.#controller,
         brokerEpoch: () => this.#lifecycle.currentEpoch,
       },
@@ -391,13 +400,14 @@ class Broker implements Role {
 
   #makeLifecycle(): BrokerLifecycle {
     const { config } = this.options;
-    const { clock, timers, random, logger } = this.#environment;
+    const { clock, timers, random, logger, probe } = this.#environment;
     return new BrokerLifecycle({
       nodeId: config['node.id'],
       rack: config['broker.rack'] ?? '',
       machine: config['barnabas.machine'] ?? undefined,
       flushIntervalMessages: config['log.flush.interval.messages'],
       controller: this.#controller,
+      watch: probe && ((request, signal) => this.#controller.watchBroker(request, signal)),
       source: this.#follower,
       tenants: this.#tenants,
       fullReplicas: () => this.#node?.fullReplicas() ?? [],

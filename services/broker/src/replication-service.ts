@@ -1,5 +1,5 @@
 /** barnabas.internal.v1.ReplicationService of a broker: hands streams to the node, once there is one that serves. */
-import type { InvariantError } from '@barnabas/common';
+import type { InvariantError, Timers } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
@@ -9,6 +9,7 @@ import { gatheredFollowerStream } from './replication/messages.js';
 /** `leaderSide` gives undefined before the broker has registered and been unfenced, and once it stops (race 19). */
 export function replicationService(
   leaderSide: () => LeaderSide | undefined,
+  timers: Timers,
   onFault: (fault: InvariantError) => void,
 ): ServiceRegistration {
   return service(
@@ -19,7 +20,7 @@ export function replicationService(
         if (current === undefined) {
           throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is starting or stopping: try again later');
         }
-        current.replicate(gatheredFollowerStream(stream));
+        current.replicate(gatheredFollowerStream(stream, timers));
       },
     },
     onFault,

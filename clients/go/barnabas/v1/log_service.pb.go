@@ -1182,7 +1182,10 @@ type FetchCredit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Added to the stream's credit. The server sends while credit is above 0 and may overdraw it by
 	// one message. A stream starts with none.
-	Bytes         uint32 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bytes uint32 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The client reads `more` of FetchResponse, so the server may send the data of many subscriptions in one message.
+	// It applies from this message to the end of the stream. Recommended with many partitions.
+	AcceptsMore   *bool `protobuf:"varint,2,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1224,6 +1227,13 @@ func (x *FetchCredit) GetBytes() uint32 {
 	return 0
 }
 
+func (x *FetchCredit) GetAcceptsMore() bool {
+	if x != nil && x.AcceptsMore != nil {
+		return *x.AcceptsMore
+	}
+	return false
+}
+
 // What a server says on a Fetch stream.
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1253,6 +1263,9 @@ type FetchResponse struct {
 	PreferredReadReplica *int32 `protobuf:"varint,11,opt,name=preferred_read_replica,json=preferredReadReplica,proto3,oneof" json:"preferred_read_replica,omitempty"`
 	// The caller is over its quota: the next batches follow after this many milliseconds. Absent: it is not.
 	ThrottleTimeMs *int32 `protobuf:"varint,12,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
+	// Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
+	// has set `accepts_more` in a FetchCredit.
+	More *FetchResponseList `protobuf:"bytes,13,opt,name=more,proto3,oneof" json:"more,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
 	// repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
@@ -1375,11 +1388,64 @@ func (x *FetchResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
+func (x *FetchResponse) GetMore() *FetchResponseList {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
 func (x *FetchResponse) GetHeartbeat() bool {
 	if x != nil && x.Heartbeat != nil {
 		return *x.Heartbeat
 	}
 	return false
+}
+
+// Responses that share one message of a Fetch stream.
+type FetchResponseList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In order. None of them sets `more`.
+	Responses     []*FetchResponse `protobuf:"bytes,1,rep,name=responses,proto3" json:"responses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchResponseList) Reset() {
+	*x = FetchResponseList{}
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchResponseList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchResponseList) ProtoMessage() {}
+
+func (x *FetchResponseList) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchResponseList.ProtoReflect.Descriptor instead.
+func (*FetchResponseList) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FetchResponseList) GetResponses() []*FetchResponse {
+	if x != nil {
+		return x.Responses
+	}
+	return nil
 }
 
 // Where a log parts from what a client has read of it.
@@ -1395,7 +1461,7 @@ type DivergingLog struct {
 
 func (x *DivergingLog) Reset() {
 	*x = DivergingLog{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1473,7 @@ func (x *DivergingLog) String() string {
 func (*DivergingLog) ProtoMessage() {}
 
 func (x *DivergingLog) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1486,7 @@ func (x *DivergingLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivergingLog.ProtoReflect.Descriptor instead.
 func (*DivergingLog) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DivergingLog) GetLeaderEpoch() int32 {
@@ -1455,7 +1521,7 @@ type StartPosition struct {
 
 func (x *StartPosition) Reset() {
 	*x = StartPosition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1533,7 @@ func (x *StartPosition) String() string {
 func (*StartPosition) ProtoMessage() {}
 
 func (x *StartPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1546,7 @@ func (x *StartPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPosition.ProtoReflect.Descriptor instead.
 func (*StartPosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StartPosition) GetPosition() isStartPosition_Position {
@@ -1586,7 +1652,7 @@ type ConsumeRequest struct {
 
 func (x *ConsumeRequest) Reset() {
 	*x = ConsumeRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1664,7 @@ func (x *ConsumeRequest) String() string {
 func (*ConsumeRequest) ProtoMessage() {}
 
 func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1677,7 @@ func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ConsumeRequest) GetTopic() string {
@@ -1694,7 +1760,7 @@ type ConsumeResponse struct {
 
 func (x *ConsumeResponse) Reset() {
 	*x = ConsumeResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1772,7 @@ func (x *ConsumeResponse) String() string {
 func (*ConsumeResponse) ProtoMessage() {}
 
 func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1785,7 @@ func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ConsumeResponse) GetRecords() []*ConsumedRecord {
@@ -1775,7 +1841,7 @@ type ConsumePositions struct {
 
 func (x *ConsumePositions) Reset() {
 	*x = ConsumePositions{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1853,7 @@ func (x *ConsumePositions) String() string {
 func (*ConsumePositions) ProtoMessage() {}
 
 func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1866,7 @@ func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumePositions.ProtoReflect.Descriptor instead.
 func (*ConsumePositions) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConsumePositions) GetPartitions() []*ConsumePosition {
@@ -1837,7 +1903,7 @@ type ConsumePosition struct {
 
 func (x *ConsumePosition) Reset() {
 	*x = ConsumePosition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +1915,7 @@ func (x *ConsumePosition) String() string {
 func (*ConsumePosition) ProtoMessage() {}
 
 func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +1928,7 @@ func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumePosition.ProtoReflect.Descriptor instead.
 func (*ConsumePosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConsumePosition) GetPartition() int32 {
@@ -1893,7 +1959,7 @@ type ConsumedPartition struct {
 
 func (x *ConsumedPartition) Reset() {
 	*x = ConsumedPartition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +1971,7 @@ func (x *ConsumedPartition) String() string {
 func (*ConsumedPartition) ProtoMessage() {}
 
 func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +1984,7 @@ func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumedPartition.ProtoReflect.Descriptor instead.
 func (*ConsumedPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ConsumedPartition) GetPartition() int32 {
@@ -1948,7 +2014,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2026,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2039,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListOffsetsRequest) GetEntries() []*ListOffsetsEntry {
@@ -2024,7 +2090,7 @@ type ListOffsetsEntry struct {
 
 func (x *ListOffsetsEntry) Reset() {
 	*x = ListOffsetsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2102,7 @@ func (x *ListOffsetsEntry) String() string {
 func (*ListOffsetsEntry) ProtoMessage() {}
 
 func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2115,7 @@ func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsEntry.ProtoReflect.Descriptor instead.
 func (*ListOffsetsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListOffsetsEntry) GetTopic() string {
@@ -2248,7 +2314,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2326,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2339,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListOffsetsResponse) GetResults() []*ListOffsetsResult {
@@ -2304,7 +2370,7 @@ type ListOffsetsResult struct {
 
 func (x *ListOffsetsResult) Reset() {
 	*x = ListOffsetsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2382,7 @@ func (x *ListOffsetsResult) String() string {
 func (*ListOffsetsResult) ProtoMessage() {}
 
 func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2395,7 @@ func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResult.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListOffsetsResult) GetTopic() string {
@@ -2383,7 +2449,7 @@ type InitProducerIdRequest struct {
 
 func (x *InitProducerIdRequest) Reset() {
 	*x = InitProducerIdRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2461,7 @@ func (x *InitProducerIdRequest) String() string {
 func (*InitProducerIdRequest) ProtoMessage() {}
 
 func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2474,7 @@ func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerIdRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
 }
 
 // A producer id that no other producer has.
@@ -2424,7 +2490,7 @@ type InitProducerIdResponse struct {
 
 func (x *InitProducerIdResponse) Reset() {
 	*x = InitProducerIdResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2502,7 @@ func (x *InitProducerIdResponse) String() string {
 func (*InitProducerIdResponse) ProtoMessage() {}
 
 func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2515,7 @@ func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerIdResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InitProducerIdResponse) GetProducerId() int64 {
@@ -2477,7 +2543,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2489,7 +2555,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2502,7 +2568,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteRecordsRequest) GetEntries() []*DeleteRecordsEntry {
@@ -2527,7 +2593,7 @@ type DeleteRecordsEntry struct {
 
 func (x *DeleteRecordsEntry) Reset() {
 	*x = DeleteRecordsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2605,7 @@ func (x *DeleteRecordsEntry) String() string {
 func (*DeleteRecordsEntry) ProtoMessage() {}
 
 func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2618,7 @@ func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsEntry.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRecordsEntry) GetTopic() string {
@@ -2587,7 +2653,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2665,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2678,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordsResponse) GetResults() []*DeleteRecordsResult {
@@ -2641,7 +2707,7 @@ type DeleteRecordsResult struct {
 
 func (x *DeleteRecordsResult) Reset() {
 	*x = DeleteRecordsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2719,7 @@ func (x *DeleteRecordsResult) String() string {
 func (*DeleteRecordsResult) ProtoMessage() {}
 
 func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2732,7 @@ func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResult.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteRecordsResult) GetTopic() string {
@@ -2725,7 +2791,7 @@ type ReadKeyRequest struct {
 
 func (x *ReadKeyRequest) Reset() {
 	*x = ReadKeyRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2803,7 @@ func (x *ReadKeyRequest) String() string {
 func (*ReadKeyRequest) ProtoMessage() {}
 
 func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2816,7 @@ func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyRequest.ProtoReflect.Descriptor instead.
 func (*ReadKeyRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadKeyRequest) GetTopic() string {
@@ -2815,7 +2881,7 @@ type ReadKeyResponse struct {
 
 func (x *ReadKeyResponse) Reset() {
 	*x = ReadKeyResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2893,7 @@ func (x *ReadKeyResponse) String() string {
 func (*ReadKeyResponse) ProtoMessage() {}
 
 func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2906,7 @@ func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyResponse.ProtoReflect.Descriptor instead.
 func (*ReadKeyResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadKeyResponse) GetRecords() []*ConsumedRecord {
@@ -2978,9 +3044,11 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x05_rackB\v\n" +
 	"\t_topic_id\";\n" +
 	"\x10FetchUnsubscribe\x12'\n" +
-	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"#\n" +
+	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"\\\n" +
 	"\vFetchCredit\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\rR\x05bytes\"\xd9\x04\n" +
+	"\x05bytes\x18\x01 \x01(\rR\x05bytes\x12&\n" +
+	"\faccepts_more\x18\x02 \x01(\bH\x00R\vacceptsMore\x88\x01\x01B\x0f\n" +
+	"\r_accepts_more\"\x9b\x05\n" +
 	"\rFetchResponse\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x18\n" +
 	"\abatches\x18\x02 \x01(\fR\abatches\x12%\n" +
@@ -2995,12 +3063,16 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\tdiverging\x18\n" +
 	" \x01(\v2\x19.barnabas.v1.DivergingLogR\tdiverging\x129\n" +
 	"\x16preferred_read_replica\x18\v \x01(\x05H\x00R\x14preferredReadReplica\x88\x01\x01\x12-\n" +
-	"\x10throttle_time_ms\x18\f \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\x19\n" +
+	"\x10throttle_time_ms\x18\f \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x127\n" +
+	"\x04more\x18\r \x01(\v2\x1e.barnabas.v1.FetchResponseListH\x02R\x04more\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x03R\theartbeat\x88\x01\x01B\x19\n" +
 	"\x17_preferred_read_replicaB\x13\n" +
-	"\x11_throttle_time_msB\f\n" +
+	"\x11_throttle_time_msB\a\n" +
+	"\x05_moreB\f\n" +
 	"\n" +
-	"_heartbeat\"P\n" +
+	"_heartbeat\"M\n" +
+	"\x11FetchResponseList\x128\n" +
+	"\tresponses\x18\x01 \x03(\v2\x1a.barnabas.v1.FetchResponseR\tresponses\"P\n" +
 	"\fDivergingLog\x12!\n" +
 	"\fleader_epoch\x18\x01 \x01(\x05R\vleaderEpoch\x12\x1d\n" +
 	"\n" +
@@ -3151,7 +3223,7 @@ func file_barnabas_v1_log_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_log_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(Acks)(0),                      // 0: barnabas.v1.Acks
 	(*ProduceRequest)(nil),         // 1: barnabas.v1.ProduceRequest
@@ -3168,29 +3240,30 @@ var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(*FetchUnsubscribe)(nil),       // 12: barnabas.v1.FetchUnsubscribe
 	(*FetchCredit)(nil),            // 13: barnabas.v1.FetchCredit
 	(*FetchResponse)(nil),          // 14: barnabas.v1.FetchResponse
-	(*DivergingLog)(nil),           // 15: barnabas.v1.DivergingLog
-	(*StartPosition)(nil),          // 16: barnabas.v1.StartPosition
-	(*ConsumeRequest)(nil),         // 17: barnabas.v1.ConsumeRequest
-	(*ConsumeResponse)(nil),        // 18: barnabas.v1.ConsumeResponse
-	(*ConsumePositions)(nil),       // 19: barnabas.v1.ConsumePositions
-	(*ConsumePosition)(nil),        // 20: barnabas.v1.ConsumePosition
-	(*ConsumedPartition)(nil),      // 21: barnabas.v1.ConsumedPartition
-	(*ListOffsetsRequest)(nil),     // 22: barnabas.v1.ListOffsetsRequest
-	(*ListOffsetsEntry)(nil),       // 23: barnabas.v1.ListOffsetsEntry
-	(*ListOffsetsResponse)(nil),    // 24: barnabas.v1.ListOffsetsResponse
-	(*ListOffsetsResult)(nil),      // 25: barnabas.v1.ListOffsetsResult
-	(*InitProducerIdRequest)(nil),  // 26: barnabas.v1.InitProducerIdRequest
-	(*InitProducerIdResponse)(nil), // 27: barnabas.v1.InitProducerIdResponse
-	(*DeleteRecordsRequest)(nil),   // 28: barnabas.v1.DeleteRecordsRequest
-	(*DeleteRecordsEntry)(nil),     // 29: barnabas.v1.DeleteRecordsEntry
-	(*DeleteRecordsResponse)(nil),  // 30: barnabas.v1.DeleteRecordsResponse
-	(*DeleteRecordsResult)(nil),    // 31: barnabas.v1.DeleteRecordsResult
-	(*ReadKeyRequest)(nil),         // 32: barnabas.v1.ReadKeyRequest
-	(*ReadKeyResponse)(nil),        // 33: barnabas.v1.ReadKeyResponse
-	(*Record)(nil),                 // 34: barnabas.v1.Record
-	(*Error)(nil),                  // 35: barnabas.v1.Error
-	(IsolationLevel)(0),            // 36: barnabas.v1.IsolationLevel
-	(*ConsumedRecord)(nil),         // 37: barnabas.v1.ConsumedRecord
+	(*FetchResponseList)(nil),      // 15: barnabas.v1.FetchResponseList
+	(*DivergingLog)(nil),           // 16: barnabas.v1.DivergingLog
+	(*StartPosition)(nil),          // 17: barnabas.v1.StartPosition
+	(*ConsumeRequest)(nil),         // 18: barnabas.v1.ConsumeRequest
+	(*ConsumeResponse)(nil),        // 19: barnabas.v1.ConsumeResponse
+	(*ConsumePositions)(nil),       // 20: barnabas.v1.ConsumePositions
+	(*ConsumePosition)(nil),        // 21: barnabas.v1.ConsumePosition
+	(*ConsumedPartition)(nil),      // 22: barnabas.v1.ConsumedPartition
+	(*ListOffsetsRequest)(nil),     // 23: barnabas.v1.ListOffsetsRequest
+	(*ListOffsetsEntry)(nil),       // 24: barnabas.v1.ListOffsetsEntry
+	(*ListOffsetsResponse)(nil),    // 25: barnabas.v1.ListOffsetsResponse
+	(*ListOffsetsResult)(nil),      // 26: barnabas.v1.ListOffsetsResult
+	(*InitProducerIdRequest)(nil),  // 27: barnabas.v1.InitProducerIdRequest
+	(*InitProducerIdResponse)(nil), // 28: barnabas.v1.InitProducerIdResponse
+	(*DeleteRecordsRequest)(nil),   // 29: barnabas.v1.DeleteRecordsRequest
+	(*DeleteRecordsEntry)(nil),     // 30: barnabas.v1.DeleteRecordsEntry
+	(*DeleteRecordsResponse)(nil),  // 31: barnabas.v1.DeleteRecordsResponse
+	(*DeleteRecordsResult)(nil),    // 32: barnabas.v1.DeleteRecordsResult
+	(*ReadKeyRequest)(nil),         // 33: barnabas.v1.ReadKeyRequest
+	(*ReadKeyResponse)(nil),        // 34: barnabas.v1.ReadKeyResponse
+	(*Record)(nil),                 // 35: barnabas.v1.Record
+	(*Error)(nil),                  // 36: barnabas.v1.Error
+	(IsolationLevel)(0),            // 37: barnabas.v1.IsolationLevel
+	(*ConsumedRecord)(nil),         // 38: barnabas.v1.ConsumedRecord
 }
 var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	0,  // 0: barnabas.v1.ProduceRequest.acks:type_name -> barnabas.v1.Acks
@@ -3199,58 +3272,60 @@ var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	3,  // 3: barnabas.v1.ProduceEntry.conditional:type_name -> barnabas.v1.ConditionalAppend
 	5,  // 4: barnabas.v1.ConditionalAppend.records:type_name -> barnabas.v1.RecordList
 	4,  // 5: barnabas.v1.ConditionalAppend.keys:type_name -> barnabas.v1.ExpectedKey
-	34, // 6: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
+	35, // 6: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
 	7,  // 7: barnabas.v1.ProduceResponse.results:type_name -> barnabas.v1.ProduceResult
-	35, // 8: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
+	36, // 8: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
 	1,  // 9: barnabas.v1.ProduceStreamRequest.request:type_name -> barnabas.v1.ProduceRequest
 	6,  // 10: barnabas.v1.ProduceStreamResponse.response:type_name -> barnabas.v1.ProduceResponse
-	35, // 11: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
+	36, // 11: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
 	11, // 12: barnabas.v1.FetchRequest.subscribe:type_name -> barnabas.v1.FetchSubscribe
 	12, // 13: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
 	13, // 14: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
-	36, // 15: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	35, // 16: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
-	15, // 17: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
-	16, // 18: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
-	36, // 19: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	19, // 20: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
-	37, // 21: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	21, // 22: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
-	19, // 23: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
-	20, // 24: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
-	16, // 25: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
-	35, // 26: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
-	23, // 27: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
-	36, // 28: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	25, // 29: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
-	35, // 30: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
-	29, // 31: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
-	31, // 32: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
-	35, // 33: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
-	36, // 34: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	37, // 35: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	35, // 36: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
-	1,  // 37: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
-	8,  // 38: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
-	10, // 39: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
-	17, // 40: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
-	22, // 41: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
-	26, // 42: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
-	28, // 43: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
-	32, // 44: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
-	6,  // 45: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
-	9,  // 46: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
-	14, // 47: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
-	18, // 48: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
-	24, // 49: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
-	27, // 50: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
-	30, // 51: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
-	33, // 52: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
-	45, // [45:53] is the sub-list for method output_type
-	37, // [37:45] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	37, // 15: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	36, // 16: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
+	16, // 17: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
+	15, // 18: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
+	14, // 19: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
+	17, // 20: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
+	37, // 21: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	20, // 22: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
+	38, // 23: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	22, // 24: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
+	20, // 25: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
+	21, // 26: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
+	17, // 27: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
+	36, // 28: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
+	24, // 29: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
+	37, // 30: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	26, // 31: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
+	36, // 32: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
+	30, // 33: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
+	32, // 34: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
+	36, // 35: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
+	37, // 36: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	38, // 37: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	36, // 38: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
+	1,  // 39: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
+	8,  // 40: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
+	10, // 41: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
+	18, // 42: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
+	23, // 43: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
+	27, // 44: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
+	29, // 45: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
+	33, // 46: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
+	6,  // 47: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
+	9,  // 48: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
+	14, // 49: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
+	19, // 50: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
+	25, // 51: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
+	28, // 52: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
+	31, // 53: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
+	34, // 54: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
+	47, // [47:55] is the sub-list for method output_type
+	39, // [39:47] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_log_service_proto_init() }
@@ -3279,16 +3354,17 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*FetchRequest_Credit)(nil),
 	}
 	file_barnabas_v1_log_service_proto_msgTypes[10].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[12].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[13].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[15].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[16].OneofWrappers = []any{
 		(*StartPosition_Earliest)(nil),
 		(*StartPosition_Latest)(nil),
 		(*StartPosition_Offset)(nil),
 		(*StartPosition_TimestampMs)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[16].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[17].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[22].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[18].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[23].OneofWrappers = []any{
 		(*ListOffsetsEntry_Earliest)(nil),
 		(*ListOffsetsEntry_Latest)(nil),
 		(*ListOffsetsEntry_TimestampMs)(nil),
@@ -3299,15 +3375,15 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*ListOffsetsEntry_EarliestPendingUpload)(nil),
 		(*ListOffsetsEntry_EndOfEpoch)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[30].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[31].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_log_service_proto_rawDesc), len(file_barnabas_v1_log_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -63,7 +63,13 @@ export class CreditWindow<S extends CreditedStream> {
     if (this.#streams.size === 0) return;
     const share = Math.max(1, Math.min(MAX_SHARE_BYTES, Math.floor(this.#windowBytes / this.#streams.size)));
     let free = this.#windowBytes - this.#totalUnreleased;
-    for (const { outstanding } of this.#streams) free -= Math.max(0, outstanding);
+    let isNeeded = false;
+    for (const { outstanding } of this.#streams) {
+      free -= Math.max(0, outstanding);
+      isNeeded ||= outstanding <= share / 2;
+    }
+    // This runs twice for every response, and usually ends here.
+    if (!isNeeded) return;
     const hungry = [...this.#streams].filter(({ outstanding }) => outstanding <= share / 2);
     hungry.sort((left, right) => left.outstanding - right.outstanding);
     for (const stream of hungry) {

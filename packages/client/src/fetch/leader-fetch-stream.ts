@@ -41,7 +41,10 @@ export class LeaderFetchStream {
     this.#parts = parts;
     this.#stream = parts.channel.client(v1.LogServiceDefinition).fetch({ onBehalfOf: parts.onBehalfOf });
     this.#stream.handle({
-      onMessage: (message) => this.#onMessage(message),
+      onMessage: (message) => {
+        this.#onMessage(message);
+        for (const response of message.more?.responses ?? []) this.#onMessage(response);
+      },
       onClose: (error) => this.#onClose(error ?? this.#ended()),
     });
   }
@@ -70,7 +73,7 @@ export class LeaderFetchStream {
 
   grant(bytes: number): void {
     this.#outstanding += bytes;
-    this.#stream.write({ request: { $case: 'credit', credit: { bytes } } });
+    this.#stream.write({ request: { $case: 'credit', credit: { bytes, acceptsMore: true } } });
   }
 
   /** Breaks off; no subscriber hears of it. */

@@ -6,4 +6,5 @@ export * from './own-module.js';
 export * from './pino-logger.js';
 export * from './prometheus.js';
 export * from './system.js';
+export * from './tcp-probe.js';
 export * from '../config/file.js';

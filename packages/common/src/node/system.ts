@@ -18,6 +18,7 @@ export const systemTimers: Timers = {
     handle.unref();
     return { cancel: () => clearTimeout(handle) };
   },
+  afterIo: (callback) => void setImmediate(callback),
 };
 
 export const systemRandom: Random = {

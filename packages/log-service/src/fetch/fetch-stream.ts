@@ -11,6 +11,7 @@
 import { BarnabasError, errorFromProto, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Caller, MessageStream } from '@barnabas/rpc';
+import { ResponseBundler } from './response-bundler.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
 type Stream = MessageStream<v1.FetchRequest, v1.FetchResponse>;
@@ -26,6 +27,8 @@ export class FetchStream {
   readonly #log: LogReads;
   readonly #reads: PartitionReads;
   readonly #subscriptions = new Map<number, Subscription>();
+  /** Set once the client accepts several responses in one message. */
+  #bundler: ResponseBundler | undefined;
   /** The client has said all it will say. */
   #isHalfClosed = false;
   #isOver = false;
@@ -37,6 +40,7 @@ export class FetchStream {
     stream.handle({
       onMessage: (message) => this.#guarded(() => this.#receive(message)),
       onDrain: () => {
+        this.#bundler?.drained();
         stream.resume();
         this.#reads.drained();
       },
@@ -65,6 +69,9 @@ export class FetchStream {
       case 'unsubscribe':
         return this.#unsubscribe(request.unsubscribe.subscriptionId);
       case 'credit':
+        if (request.credit.acceptsMore === true) {
+          this.#bundler ??= new ResponseBundler(this.#log.timers, (message) => this.#write(message));
+        }
         return this.#reads.grant(request.credit.bytes);
       case undefined:
         throw invalid('a message subscribes, unsubscribes or grants credit');
@@ -101,11 +108,16 @@ export class FetchStream {
   #send(message: v1.FetchResponse, release?: () => void): boolean {
     if (this.#isOver) return true;
     if (message.ended) this.#forget(message);
-    const goOn = this.#stream.write(message);
-    if (!goOn) this.#stream.pause();
+    const hasRoom = this.#bundler?.add(message) ?? this.#write(message);
     release?.();
     this.#endIfExhausted();
-    return goOn;
+    return hasRoom;
+  }
+
+  #write(message: v1.FetchResponse): boolean {
+    const hasRoom = this.#stream.write(message);
+    if (!hasRoom) this.#stream.pause();
+    return hasRoom;
   }
 
   #forget({ subscriptionId, error }: v1.FetchResponse): void {
@@ -125,6 +137,7 @@ export class FetchStream {
   #close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#bundler?.flush();
     this.#reads.close();
     this.#subscriptions.clear();
   }

@@ -12,7 +12,7 @@ import type { Clock, Logger, Random, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { internal, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
-import type { CallOptions, Caller, Channel, Connector, ServiceClient } from '@barnabas/rpc';
+import type { CallOptions, Caller, Channel, Connector, MessageStream, ServiceClient } from '@barnabas/rpc';
 import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
 import type { ControllerMethod } from '../admin/admin-calls.js';
 import type { ControllerDirectory, ControllerPlace } from './controller-directory.js';
@@ -80,6 +80,14 @@ export class ControllerClient {
 
   brokerHeartbeat(request: internal.BrokerHeartbeatRequest, options?: ControllerCallOptions) {
     return this.#controller('BrokerHeartbeat', true, (c, o) => c.brokerHeartbeat(request, o), options);
+  }
+
+  /** Opens the stream at the controller that answered last, if there is one. It is not retried. */
+  watchBroker(
+    request: internal.WatchBrokerRequest,
+    signal: AbortSignal,
+  ): Pick<MessageStream<internal.WatchBrokerResponse, never>, 'handle'> | undefined {
+    return this.#target && controllerOf(this.#channel(this.#target)).watchBroker(request, { signal });
   }
 
   gatewayHeartbeat(request: internal.GatewayHeartbeatRequest, options?: ControllerCallOptions) {

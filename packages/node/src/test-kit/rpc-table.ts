@@ -242,6 +242,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   ...rows(internal.ControllerServiceDefinition, {
     registerBroker: [{ brokerId: NODE, ...ofCluster }, asNode],
     brokerHeartbeat: [{ brokerId: NODE }, asNode],
+    watchBroker: [{ brokerId: NODE }, asNode],
     followMetadata: [{ nodeId: NODE }, asNode],
     allocateProducerIds: [{ brokerId: NODE }, asNode],
     autoCreateTopics: [{}, asNode],

@@ -1,4 +1,5 @@
 /** Replication streams over the network: to where the metadata log says that a broker is. */
+import type { Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { nodeEndpointOf } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -9,6 +10,7 @@ import type { LeaderStream } from './messages.js';
 
 export function brokerStreams(
   connector: Connector,
+  timers: Timers,
   image: () => MetadataImage,
   interBrokerListener?: string,
 ): (brokerId: number) => LeaderStream | undefined {
@@ -18,6 +20,6 @@ export function brokerStreams(
     const endpoint = nodeEndpointOf(broker, interBrokerListener);
     if (endpoint === undefined) return undefined;
     const client = connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
-    return gatheredLeaderStream(client.replicate());
+    return gatheredLeaderStream(client.replicate(), timers);
   };
 }

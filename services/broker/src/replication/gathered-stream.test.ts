@@ -1,3 +1,4 @@
+import { VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { StreamListener } from '@barnabas/rpc';
 import { GatheredStream } from './gathered-stream.js';
@@ -40,7 +41,7 @@ beforeEach(() => {
   wire = new Wire();
   heard = [];
   onPart = () => {};
-  stream = new GatheredStream(wire, (bytes: number) => bytes);
+  stream = new GatheredStream(wire, new VirtualTime(), (bytes: number) => bytes);
   stream.handle({
     onMessage: (part) => {
       heard.push(part);
@@ -69,8 +70,8 @@ it('puts what is written in one turn into one message, in order', async () => {
 
 it('sends at once what is enough for a message, in bytes or in parts', () => {
   stream.write(1);
-  stream.write(32 * 1024);
-  expect(wire.written).toEqual([[1, 32 * 1024]]);
+  stream.write(256 * 1024);
+  expect(wire.written).toEqual([[1, 256 * 1024]]);
   for (let i = 0; i < 129; i++) stream.write(0);
   expect(wire.written.map(({ length }) => length)).toEqual([2, 128]);
 });

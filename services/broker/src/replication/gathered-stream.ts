@@ -11,6 +11,8 @@
  *   parts are delivered in the order in which they were written, each once
  *   nothing is delivered behind `end`, `cancel` or the end of the stream, also of a message in hand
  */
+import { atEndOfTurn } from '@barnabas/common';
+import type { Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { MessageStream, StreamListener } from '@barnabas/rpc';
 
@@ -19,7 +21,7 @@ interface Message<Part> {
 }
 
 /** A message is sent at the latest when it has this many bytes ... */
-const ENOUGH_BYTES = 32 * 1024;
+const ENOUGH_BYTES = 256 * 1024;
 /** ... or parts: the other side works on them while the next are gathered. */
 const ENOUGH_PARTS = 128;
 
@@ -32,6 +34,7 @@ export class GatheredStream<In, Out> implements MessageStream<In, Out> {
 
   constructor(
     private readonly stream: MessageStream<Message<In>, Message<Out>>,
+    private readonly timers: Timers,
     /** Bytes of a part, about. */
     private readonly sizeOf: (part: Out) => number,
   ) {}
@@ -92,7 +95,7 @@ export class GatheredStream<In, Out> implements MessageStream<In, Out> {
   #sendSoon(): void {
     if (this.#isDue) return;
     this.#isDue = true;
-    void Promise.resolve().then(() => {
+    atEndOfTurn(this.timers, () => {
       this.#isDue = false;
       this.#send();
     });

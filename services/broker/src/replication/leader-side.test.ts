@@ -1,4 +1,5 @@
 /** A leader over the network of the process, and a follower whose every word a test says. */
+import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { CLUSTER_ID } from '../test-kit/scripted-controller.js';
 import { Recorded, batchEntry, batchOf, errorCodeOf, eventually, produceRequest } from '../test-kit/requests.js';
@@ -32,7 +33,7 @@ type Follower = Recorded<internal.LeaderPart, internal.FollowerPart>;
 
 function connect(): Follower {
   const client = broker.connector.channel(BROKER_ADDRESS).client(internal.ReplicationServiceDefinition);
-  return new Recorded(gatheredLeaderStream(client.replicate()));
+  return new Recorded(gatheredLeaderStream(client.replicate(), new VirtualTime()));
 }
 
 const hello = (change: Partial<internal.FollowerHello> = {}) =>

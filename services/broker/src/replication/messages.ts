@@ -1,4 +1,5 @@
 /** Makes messages of the replication stream from what the core says, and back. */
+import type { Timers } from '@barnabas/common';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { MessageStream } from '@barnabas/rpc';
@@ -19,15 +20,19 @@ export const response = (part: ResponsePart): internal.LeaderPart => ({ part });
 /** A stream as the follower's side of the wire gives it. */
 export function gatheredLeaderStream(
   stream: MessageStream<internal.ReplicateResponse, internal.ReplicateRequest>,
+  timers: Timers,
 ): LeaderStream {
-  return new GatheredStream(stream, () => SMALL);
+  return new GatheredStream(stream, timers, () => SMALL);
 }
 
 /** A stream as the leader's side of the wire gives it. */
 export function gatheredFollowerStream(
   stream: MessageStream<internal.ReplicateRequest, internal.ReplicateResponse>,
+  timers: Timers,
 ): FollowerStream {
-  return new GatheredStream(stream, ({ part }) => (part?.$case === 'batches' ? part.batches.batches.length : SMALL));
+  return new GatheredStream(stream, timers, ({ part }) =>
+    part?.$case === 'batches' ? part.batches.batches.length : SMALL,
+  );
 }
 
 /** Bytes of a part without batches, about. */

@@ -15,6 +15,8 @@ let answer: () => Promise<internal.BrokerHeartbeatResponse>;
 let followed: number;
 let waiting: (() => void)[];
 let lifecycle: BrokerLifecycle;
+/** Closes each stream that the broker has opened with WatchBroker. */
+let watches: (() => void)[];
 
 const calm = () => Promise.resolve({ caughtUp: true, fenced: false, shouldShutDown: false, metadataOffset: 10 });
 
@@ -35,6 +37,7 @@ beforeEach(async () => {
   answer = calm;
   followed = 10;
   waiting = [];
+  watches = [];
   lifecycle = new BrokerLifecycle({
     nodeId: 1,
     rack: '',
@@ -49,6 +52,12 @@ beforeEach(async () => {
       registerBroker: async () => internal.RegisterBrokerResponse.create({ brokerEpoch: 5 }),
       brokerHeartbeat: () => answer(),
     },
+    watch: () => ({
+      handle: ({ onMessage, onClose }) => {
+        onMessage({});
+        watches.push(() => onClose(undefined));
+      },
+    }),
     source: {
       image,
       waitFor: async (condition: (seen: MetadataImage) => boolean) => {
@@ -72,6 +81,15 @@ test('a broker that the controller answers is sure of what it leads', async () =
     await pass(1_900);
     expect(lifecycle.whenSure()).toBeUndefined();
   }
+});
+
+test('a broker whose watched stream closes is unsure until its next heartbeat, and opens another stream', async () => {
+  await pass(3 * INTERVAL_MS);
+  expect(watches).toHaveLength(1);
+  watches[0]?.();
+  expect(lifecycle.whenSure()).toBeInstanceOf(Promise);
+  await settle();
+  expect([lifecycle.whenSure(), watches.length]).toEqual([undefined, 2]);
 });
 
 test('one that has stood still asks first, and has then heard what was decided meanwhile', async () => {

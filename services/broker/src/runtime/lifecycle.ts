@@ -40,6 +40,8 @@ export interface LifecycleOptions {
   /** log.flush.interval.messages, as the broker was started with it. */
   readonly flushIntervalMessages: number;
   readonly controller: Pick<ControllerClient, 'registerBroker' | 'brokerHeartbeat'>;
+  /** Opens the stream by which the controller notices that this process is gone. */
+  readonly watch?: ControllerClient['watchBroker'] | undefined;
   readonly source: MetadataSource;
   /** What heartbeats tell of tenants, and hear. */
   readonly tenants?: TenantReports;
@@ -79,6 +81,10 @@ export class BrokerLifecycle {
   #pause: { readonly timer: Timer; readonly done: Deferred<void> } | undefined;
   /** When the last heartbeat was sent that has been answered. */
   #answeredSentAtMs = -Infinity;
+  /** Set while the stream of `watch` is open. */
+  #watchedEpoch: number | undefined;
+  /** When that stream last closed. The controller may fence this broker soon afterwards. */
+  #unwatchedAtMs = -Infinity;
   /** They want to know what has become of this broker: the next heartbeat tells. */
   #unsure: Deferred<void>[] = [];
 
@@ -232,6 +238,7 @@ export class BrokerLifecycle {
       const answer = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
       tenants?.heard(answer.fullTenants?.names ?? []);
       if (answer.shouldShutDown) this.#left.resolve();
+      this.#watch(request.brokerEpoch);
       void this.#heard(answer, sentAtMs, unsure);
       return !answer.fenced && !this.#leaving;
     } catch (caught) {
@@ -256,6 +263,30 @@ export class BrokerLifecycle {
     }
   }
 
+  /** Call it after a heartbeat, which has found the active controller. */
+  #watch(brokerEpoch: number): void {
+    const { watch, nodeId: brokerId, clock } = this.options;
+    if (watch === undefined || this.#watchedEpoch === brokerEpoch || this.#over) return;
+    const stream = watch({ brokerId, brokerEpoch }, this.#abort.signal);
+    if (stream === undefined) return;
+    this.#watchedEpoch = brokerEpoch;
+    let isAccepted = false;
+    stream.handle({
+      onMessage: () => {
+        isAccepted = true;
+      },
+      onClose: () => {
+        if (this.#watchedEpoch !== brokerEpoch) return;
+        this.#watchedEpoch = undefined;
+        // A controller of an earlier release rejects the stream. The next regular heartbeat tries again.
+        if (!isAccepted) return;
+        this.#unwatchedAtMs = clock.monotonic();
+        this.#answeredSentAtMs = -Infinity;
+        this.#wake();
+      },
+    });
+  }
+
   /** What had been decided when the heartbeat arrived is still to come here. */
   async #heard(
     { metadataOffset = 0 }: internal.BrokerHeartbeatResponse,
@@ -264,7 +295,7 @@ export class BrokerLifecycle {
   ): Promise<void> {
     const { source, heartbeatIntervalMs } = this.options;
     const hasCome = await source.waitFor(({ offset }) => offset >= metadataOffset, heartbeatIntervalMs);
-    if (hasCome) this.#answeredSentAtMs = Math.max(this.#answeredSentAtMs, sentAtMs);
+    if (hasCome && sentAtMs >= this.#unwatchedAtMs) this.#answeredSentAtMs = Math.max(this.#answeredSentAtMs, sentAtMs);
     resolveAll(unsure);
   }
 

@@ -113,6 +113,7 @@ export class ScriptedController {
         return this.#register(request);
       },
       brokerHeartbeat: async (request) => this.#heartbeat(request),
+      watchBroker: (_request, stream) => stream.end(),
       followMetadata: (request, stream) => this.#follow(request, stream),
       allocateProducerIds: async () => ({ firstProducerId: this.producerIdBlocks++ * 2, count: 2 }),
       alterPartition: async ({ partitions }) => ({ results: partitions.map((entry) => this.#alter(entry)) }),

@@ -5,7 +5,8 @@
  *
  * Invariants:
  *   BS1  an unfenced broker is never due for fencing before a whole session timeout has passed since it
- *        was last heard from, or since this controller became active, in which this controller listened
+ *        was last heard from, or since this controller became active, in which this controller listened, unless its
+ *        process is known to be gone
  *   BS2  `isAlive` is true only for a registration that this leader itself has heard from
  */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
@@ -42,6 +43,12 @@ export class BrokerSessions {
     current.deadlineMs = nowMs + this.timeoutMs;
     current.metadataOffset = Math.max(current.metadataOffset, metadataOffset);
     this.#sessions.set(broker.id, current);
+  }
+
+  /** The broker's process is gone: its session expires now. */
+  end(broker: Pick<BrokerImage, 'id' | 'epoch'>, nowMs: number): void {
+    const session = this.#sessions.get(broker.id);
+    if (session?.epoch === broker.epoch) session.deadlineMs = nowMs;
   }
 
   isAlive(broker: Pick<BrokerImage, 'id' | 'epoch'>, nowMs: number): boolean {

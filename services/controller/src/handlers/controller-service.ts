@@ -2,8 +2,8 @@
  * barnabas.internal.v1.ControllerService.
  *
  * All but FollowMetadata and DescribeQuorum answer NOT_CONTROLLER, with the active controller in the
- * message, when this one is not active. Other errors: core/cluster-control.ts for RegisterBroker and
- * BrokerHeartbeat, core/producer-id-control.ts for AllocateProducerIds, core/topic-control.ts for
+ * message, when this one is not active. Other errors: core/cluster-control.ts for RegisterBroker,
+ * BrokerHeartbeat and WatchBroker, core/producer-id-control.ts for AllocateProducerIds, core/topic-control.ts for
  * AutoCreateTopics and CreateInternalTopic (each topic's own), core/isr-control.ts for AlterPartition (each partition's own) and
  * ReportOfflineReplicas, core/gateway-leases.ts for GatewayHeartbeat, runtime/metadata-feeds.ts for FollowMetadata.
  */
@@ -19,6 +19,10 @@ export function controllerService(runtime: ControllerRuntime): ServiceRegistrati
   const handlers: Handlers<typeof internal.ControllerServiceDefinition> = {
     registerBroker: (request, context) => registerBroker(runtime, request, context),
     brokerHeartbeat: (request, context) => brokerHeartbeat(runtime, request, context),
+    watchBroker: ({ brokerId, brokerEpoch }, stream) => {
+      runtime.checkActive();
+      runtime.brokerWatch.add(runtime.cluster.registered(runtime.timeline.latest, brokerId, brokerEpoch), stream);
+    },
     allocateProducerIds: ({ brokerId, brokerEpoch }, context) =>
       runtime.submit(
         (image) => allocateProducerIds(image, runtime.cluster.registered(image, brokerId, brokerEpoch)),

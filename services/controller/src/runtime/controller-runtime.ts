@@ -10,7 +10,7 @@
 import { deferred } from '@barnabas/common';
 import type { Logger, Random } from '@barnabas/common';
 import { SnapshotLoader } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
+import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { AppliedEntry, RaftNode, StateMachine, StoredSnapshot } from '@barnabas/raft';
 import type { Environment } from '@barnabas/rpc';
@@ -28,6 +28,7 @@ import {
   rebalanceLeaders,
 } from '../core/index.js';
 import type { CommittedBatch, ControllerSettings, Decision, FirstUser, Rebalance } from '../core/index.js';
+import { BrokerWatch } from './broker-watch.js';
 import { decodeCommand, encodeSnapshot } from './command.js';
 import { commitMetrics } from './commit-metrics.js';
 import type { CommitMetrics } from './commit-metrics.js';
@@ -63,6 +64,7 @@ export class ControllerRuntime implements StateMachine {
   readonly full = new FullReplicas();
   readonly gateways = new GatewayLeases();
   readonly feeds: MetadataFeeds;
+  readonly brokerWatch: BrokerWatch;
   readonly #queue: WriteQueue;
   readonly #watch: SessionWatch;
   readonly #balance: LeaderBalance;
@@ -98,6 +100,8 @@ export class ControllerRuntime implements StateMachine {
       timeoutMs: settings.sessionTimeoutMs,
       expire: () => this.#expireSessions(),
     });
+    const { timers, probe } = environment;
+    this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#brokerGone(broker) });
     this.#elections = electionMetrics(environment.metrics);
     this.#commits = commitMetrics(environment.metrics);
     this.#balance = new LeaderBalance({
@@ -230,6 +234,7 @@ export class ControllerRuntime implements StateMachine {
   }
 
   onLeadership(term: number | undefined): void {
+    this.brokerWatch.stop();
     this.#watch.stop();
     this.#balance.stop();
     this.#queue.deactivate();
@@ -241,6 +246,7 @@ export class ControllerRuntime implements StateMachine {
 
   /** Ends everything that may still call back. */
   stop(): void {
+    this.brokerWatch.stop();
     this.#watch.stop();
     this.#balance.stop();
     this.#queue.deactivate();
@@ -287,12 +293,21 @@ export class ControllerRuntime implements StateMachine {
     }
   }
 
-  #expireSessions(): void {
+  #brokerGone(broker: BrokerImage): void {
+    this.sessions.end(broker, this.now());
+    this.#expireSessions(broker.id);
+  }
+
+  #expireSessions(goneId?: number): void {
     this.submit((image) => this.cluster.expireSessions(image, this.now()), NO_DEADLINE_MS)
       .then((fenced) => {
         this.#commits.fenced(fenced.length);
         for (const brokerId of fenced) {
-          this.#logger.warn('A broker has been silent for too long and was fenced', {
+          const message =
+            brokerId === goneId
+              ? 'Fenced a broker whose connection closed and whose port refuses connections'
+              : 'A broker has been silent for too long and was fenced';
+          this.#logger.warn(message, {
             brokerId,
             action: 'see whether the broker runs and reaches this controller',
           });

@@ -36,7 +36,7 @@ export class BatchForwarder {
     this.#dispatchers = new Map(
       [v1.Acks.ALL, v1.Acks.LEADER, v1.Acks.NONE].map((acks) => [
         acks,
-        new ProduceDispatcher(router, { ...options, acks, slowAfterMs: SLOW_AFTER_MS }),
+        new ProduceDispatcher(router, { ...options, acks, slowAfterMs: SLOW_AFTER_MS, gathersTurn: true }),
       ]),
     );
   }

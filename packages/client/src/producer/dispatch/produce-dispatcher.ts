@@ -9,6 +9,7 @@
  * A leader that has been succeeded and does not answer (it is cut off, or its process stands still) is
  * not waited for: what it was sent is sent to its successor, which recognises what it has already.
  */
+import { atEndOfTurn } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -32,6 +33,8 @@ export interface ProduceDispatcherOptions {
    * not follow must not hold up others of its leader. Without it all are counted.
    */
   readonly slowAfterMs?: number;
+  /** Waits for the other I/O events of a turn, so that concurrent calls share batches and requests. */
+  readonly gathersTurn?: boolean;
   /** Bytes of batches in one request; a larger batch goes alone. */
   readonly maxRequestSize: number;
   readonly requestTimeoutMs: number;
@@ -112,11 +115,14 @@ export class ProduceDispatcher {
   #requestPass(): void {
     if (this.#isPassDue || this.#isClosed || this.#senders.size === 0) return;
     this.#isPassDue = true;
-    queueMicrotask(() => {
-      this.#isPassDue = false;
-      this.#pass();
-    });
+    if (this.#options.gathersTurn === true) atEndOfTurn(this.#router.environment.timers, this.#runPass);
+    else queueMicrotask(this.#runPass);
   }
+
+  readonly #runPass = (): void => {
+    this.#isPassDue = false;
+    this.#pass();
+  };
 
   #pass(): void {
     if (this.#isClosed) return;

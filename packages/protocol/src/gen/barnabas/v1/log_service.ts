@@ -289,6 +289,11 @@ export interface FetchCredit {
    * one message. A stream starts with none.
    */
   bytes: number;
+  /**
+   * The client reads `more` of FetchResponse, so the server may send the data of many subscriptions in one message.
+   * It applies from this message to the end of the stream. Recommended with many partitions.
+   */
+  acceptsMore?: boolean | undefined;
 }
 
 /** What a server says on a Fetch stream. */
@@ -332,11 +337,24 @@ export interface FetchResponse {
     | number
     | undefined;
   /**
+   * Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
+   * has set `accepts_more` in a FetchCredit.
+   */
+  more?:
+    | FetchResponseList
+    | undefined;
+  /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
    * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
    * repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
    */
   heartbeat?: boolean | undefined;
+}
+
+/** Responses that share one message of a Fetch stream. */
+export interface FetchResponseList {
+  /** In order. None of them sets `more`. */
+  responses: FetchResponse[];
 }
 
 /** Where a log parts from what a client has read of it. */
@@ -1713,13 +1731,16 @@ export const FetchUnsubscribe = {
 };
 
 function createBaseFetchCredit(): FetchCredit {
-  return { bytes: 0 };
+  return { bytes: 0, acceptsMore: undefined };
 }
 
 export const FetchCredit = {
   encode(message: FetchCredit, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.bytes !== 0) {
       writer.uint32(8).uint32(message.bytes);
+    }
+    if (message.acceptsMore !== undefined) {
+      writer.uint32(16).bool(message.acceptsMore);
     }
     return writer;
   },
@@ -1738,6 +1759,13 @@ export const FetchCredit = {
 
           message.bytes = reader.uint32();
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.acceptsMore = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1753,6 +1781,7 @@ export const FetchCredit = {
   fromPartial(object: DeepPartial<FetchCredit>): FetchCredit {
     const message = createBaseFetchCredit();
     message.bytes = object.bytes ?? 0;
+    message.acceptsMore = object.acceptsMore ?? undefined;
     return message;
   },
 };
@@ -1771,6 +1800,7 @@ function createBaseFetchResponse(): FetchResponse {
     diverging: undefined,
     preferredReadReplica: undefined,
     throttleTimeMs: undefined,
+    more: undefined,
     heartbeat: undefined,
   };
 }
@@ -1812,6 +1842,9 @@ export const FetchResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(96).int32(message.throttleTimeMs);
+    }
+    if (message.more !== undefined) {
+      FetchResponseList.encode(message.more, writer.uint32(106).fork()).ldelim();
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -1910,6 +1943,13 @@ export const FetchResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.more = FetchResponseList.decode(reader, reader.uint32());
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -1945,7 +1985,55 @@ export const FetchResponse = {
       : undefined;
     message.preferredReadReplica = object.preferredReadReplica ?? undefined;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.more = (object.more !== undefined && object.more !== null)
+      ? FetchResponseList.fromPartial(object.more)
+      : undefined;
     message.heartbeat = object.heartbeat ?? undefined;
+    return message;
+  },
+};
+
+function createBaseFetchResponseList(): FetchResponseList {
+  return { responses: [] };
+}
+
+export const FetchResponseList = {
+  encode(message: FetchResponseList, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.responses) {
+      FetchResponse.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FetchResponseList {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFetchResponseList();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.responses.push(FetchResponse.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<FetchResponseList>): FetchResponseList {
+    return FetchResponseList.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FetchResponseList>): FetchResponseList {
+    const message = createBaseFetchResponseList();
+    message.responses = object.responses?.map((e) => FetchResponse.fromPartial(e)) || [];
     return message;
   },
 };

@@ -11,6 +11,18 @@ import { CreateTopicsResult, MirrorSource, SourceEpoch } from "../../v1/admin_se
 import { Error } from "../../v1/error.js";
 import { Endpoint, FeatureRange, MetadataRecord } from "./metadata_record.js";
 
+/** Asks the controller to watch a broker's connection. */
+export interface WatchBrokerRequest {
+  /** node.id. */
+  brokerId: number;
+  /** The epoch of its current registration. */
+  brokerEpoch: number;
+}
+
+/** The controller watches the connection from now on. */
+export interface WatchBrokerResponse {
+}
+
 /** A broker joins. */
 export interface RegisterBrokerRequest {
   /** node.id. */
@@ -451,6 +463,96 @@ export interface GatewayHeartbeatResponse {
   /** The controller has not listened for 3 seconds yet: gateways that it does not name may be alive. */
   partial: boolean;
 }
+
+function createBaseWatchBrokerRequest(): WatchBrokerRequest {
+  return { brokerId: 0, brokerEpoch: 0 };
+}
+
+export const WatchBrokerRequest = {
+  encode(message: WatchBrokerRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.brokerId !== 0) {
+      writer.uint32(8).int32(message.brokerId);
+    }
+    if (message.brokerEpoch !== 0) {
+      writer.uint32(16).int64(message.brokerEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): WatchBrokerRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseWatchBrokerRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.brokerId = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.brokerEpoch = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<WatchBrokerRequest>): WatchBrokerRequest {
+    return WatchBrokerRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<WatchBrokerRequest>): WatchBrokerRequest {
+    const message = createBaseWatchBrokerRequest();
+    message.brokerId = object.brokerId ?? 0;
+    message.brokerEpoch = object.brokerEpoch ?? 0;
+    return message;
+  },
+};
+
+function createBaseWatchBrokerResponse(): WatchBrokerResponse {
+  return {};
+}
+
+export const WatchBrokerResponse = {
+  encode(_: WatchBrokerResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): WatchBrokerResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseWatchBrokerResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<WatchBrokerResponse>): WatchBrokerResponse {
+    return WatchBrokerResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<WatchBrokerResponse>): WatchBrokerResponse {
+    const message = createBaseWatchBrokerResponse();
+    return message;
+  },
+};
 
 function createBaseRegisterBrokerRequest(): RegisterBrokerRequest {
   return {
@@ -3194,6 +3296,19 @@ export const ControllerServiceDefinition = {
       requestStream: false,
       responseType: BrokerHeartbeatResponse,
       responseStream: false,
+      options: {},
+    },
+    /**
+     * A broker keeps this stream open while it runs. If it breaks and the broker's port refuses connections, the
+     * controller fences the broker without waiting for its session to expire. The controller sends one message, when
+     * it has accepted the stream. STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED.
+     */
+    watchBroker: {
+      name: "WatchBroker",
+      requestType: WatchBrokerRequest,
+      requestStream: false,
+      responseType: WatchBrokerResponse,
+      responseStream: true,
       options: {},
     },
     /** Streams the committed metadata log from an offset, or a snapshot first. Any controller serves it. */

@@ -1,0 +1,10 @@
+/** The port through which a role finds out whether a process listens at an address. */
+
+/**
+ * Opens a TCP connection and closes it again. 'refused' means that the host is up and nothing listens there; any other
+ * failure is 'unknown'. It never rejects.
+ */
+export type PortProbe = (address: {
+  readonly host: string;
+  readonly port: number;
+}) => Promise<'accepted' | 'refused' | 'unknown'>;

@@ -1,0 +1,70 @@
+/** When a broker counts as gone before its session expires. */
+import { VirtualTime } from '@barnabas/common';
+import type { BrokerImage } from '@barnabas/metadata';
+import { BrokerWatch } from './broker-watch.js';
+
+type Result = 'accepted' | 'refused' | 'unknown';
+const BROKER = { id: 1, epoch: 7, endpoints: [{ name: 'INTERNAL', host: 'b1', port: 7700 }] } as unknown as BrokerImage;
+
+/** The port answers with `results` in turn, and then keeps to the last. */
+function watching(...results: Result[]) {
+  const time = new VirtualTime();
+  const gone: number[] = [];
+  const probe = async () => (results.length > 1 ? results.shift() : results[0]) ?? 'unknown';
+  const watch = new BrokerWatch({ timers: time, probe, onGone: () => gone.push(time.monotonic()) });
+  const open = () => {
+    let close = () => {};
+    const stream = {
+      handle: ({ onClose }: { onClose: () => void }) => (close = onClose),
+      write: () => true,
+      end: () => close(),
+    };
+    watch.add(BROKER, stream as never);
+    return stream;
+  };
+  const pass = async (ms: number) => {
+    for (let left = ms; left >= 0; left -= 100) {
+      await new Promise(setImmediate);
+      time.advance(100);
+    }
+  };
+  return { watch, open, pass, gone };
+}
+
+test.each<[string, Result[], number[]]>([
+  ['refuses connections', ['accepted', 'refused'], [200]],
+  ['closes a little later', ['accepted', 'accepted', 'refused'], [300]],
+  ['still accepts connections', ['accepted'], []],
+  ['refuses only once', ['accepted', 'refused', 'accepted'], []],
+  ['cannot be reached', ['accepted', 'unknown'], []],
+  ['never accepted this controller', ['refused'], []],
+])('the stream closes and the port %s', async (_what, results, expected) => {
+  const { open, pass, gone } = watching(...results);
+  open().end();
+  await pass(3_000);
+  expect(gone).toEqual(expected);
+});
+
+test('a broker whose stream stays open is never gone', async () => {
+  const { open, pass, gone } = watching('accepted', 'refused');
+  open();
+  await pass(3_000);
+  expect(gone).toEqual([]);
+});
+
+test('a broker that opens another stream is not gone', async () => {
+  const { open, pass, gone } = watching('accepted', 'refused');
+  open().end();
+  await pass(0);
+  open();
+  await pass(3_000);
+  expect(gone).toEqual([]);
+});
+
+test('a controller that is no longer active decides nothing', async () => {
+  const { watch, open, pass, gone } = watching('accepted', 'refused');
+  open().end();
+  watch.stop();
+  await pass(3_000);
+  expect(gone).toEqual([]);
+});
