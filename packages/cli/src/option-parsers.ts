@@ -69,6 +69,27 @@ export function topicNames(text: string): readonly string[] {
   throw new InvalidArgumentError('Must be names of topics with commas between them.');
 }
 
+/** `id,city`. */
+export function columnNames(text: string): readonly string[] {
+  const names = text.split(',').map((part) => part.trim());
+  if (!names.includes('')) return names;
+  throw new InvalidArgumentError('Must be a comma-separated list of column names.');
+}
+
+/** One character; `\t` and `tab` are a tab. */
+export function delimiter(text: string): string {
+  if (text === '\\t' || text === 'tab') return '\t';
+  if (/^[^"\r\n]$/u.test(text)) return text;
+  throw new InvalidArgumentError('Must be one character other than a quote, or \\t.');
+}
+
+/** Of commands that print records. */
+export const csvColumns = () =>
+  new Option(
+    '--columns <names>',
+    'CSV: comma-separated JSON fields and parts of the record, such as %k,%T,user.id (default: all fields)',
+  ).argParser(repeatable(columnNames));
+
 /** `0,2`. */
 export function partitionList(text: string): readonly number[] {
   const numbers = text.split(',').map((part) => (/^\d{1,10}$/.test(part.trim()) ? Number(part) : Number.NaN));

@@ -8,5 +8,8 @@ export type { ConnectorInfo, Operations, StateInfo, StatusInfo } from './worker/
 /** For connectors that read text files: packages/common/src/text/encoding.ts says how. */
 export { TextEncodingError, TextReader, decodeText, detectEncoding, readTextFile } from '@barnabas/common/text';
 export type { DetectedEncoding } from '@barnabas/common/text';
+/** For connectors that read CSV, TSV and JSON files. */
+export { CsvReader, DataFileError, JsonReader } from '@barnabas/common/data-file';
+export type { Checkpoint, DataItem, DataOptions, DataReader, Resume } from '@barnabas/common/data-file';
 /** For connectors whose records have times in fields: see packages/common/src/text/times.ts. */
 export { timeOfField } from '@barnabas/common/text';

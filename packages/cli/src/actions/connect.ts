@@ -1,5 +1,5 @@
 /** `barnabas connect …`: what a worker is asked by REST, and its answers as tables or JSON. */
-import { existsSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import type { NewConnector } from '@barnabas/connect/keys';
 import { parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import type { Action, CommandContext } from '../command-context.js';
@@ -46,7 +46,8 @@ export const list: Action<Flags> = async (context, _args, { url }) => {
   else {
     const rows = found.map(({ name, type, connector, tasks }) => {
       const running = tasks.filter(({ state }) => state === 'RUNNING').length;
-      return [name, type, connector.state, `${running} of ${tasks.length}`];
+      const waiting = tasks.filter(({ state, trace }) => state === 'RUNNING' && trace !== undefined).length;
+      return [name, type, connector.state, `${running} of ${tasks.length}${waiting > 0 ? `, ${waiting} waiting` : ''}`];
     });
     context.output.table(['connector', 'type', 'state', 'tasks running'], rows);
   }
@@ -83,12 +84,21 @@ function noteUnknown(context: CommandContext, config: NewConnector['config'], { 
 }
 
 function connectorFrom(given: string, set: Readonly<Record<string, string>> = {}): NewConnector {
-  if (existsSync(given)) {
+  if (isFile(given)) {
     const { name, config, state } = readConnector(given);
     return { name: set['name'] ?? name, config: { ...config, ...set }, state };
   }
   if (Object.keys(set).length > 0) return { name: given, config: set, state: 'STARTED' };
   throw new UsageError(`there is no file ${given}: name a file, or a connector with --set connector.class=…`);
+}
+
+/** A directory that happens to have the connector's name is not its configuration file. */
+function isFile(name: string): boolean {
+  try {
+    return !statSync(name).isDirectory();
+  } catch {
+    return false;
+  }
 }
 
 export const status: Action<Flags> = async (context, [name = ''], { url }) => {
@@ -98,7 +108,7 @@ export const status: Action<Flags> = async (context, [name = ''], { url }) => {
     return undefined;
   }
   const row = (what: string, { state, worker_id, trace, restart_at = '' }: State) => {
-    const shown = state === 'RUNNING' && trace !== undefined ? `${state}, retrying` : state;
+    const shown = state === 'RUNNING' && trace !== undefined ? `${state}, waiting` : state;
     return [what, shown, worker_id, restart_at];
   };
   const rows = [row(`${found.type} ${name}`, found.connector), ...found.tasks.map((one) => row(`task ${one.id}`, one))];

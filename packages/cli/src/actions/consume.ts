@@ -15,22 +15,22 @@ import type { DecodedRecords } from '../consume/decoded-records.js';
 import { Ending } from '../consume/ending.js';
 import { lastRecords } from '../consume/last-records.js';
 import type { PlacedRecord } from '../consume/last-records.js';
+import { recordOutput } from '../consume/record-output.js';
+import type { OutputFlags } from '../consume/record-output.js';
 import { partitionsOf, placed } from '../consume/start.js';
 import type { PlacedPartition, StartFlags } from '../consume/start.js';
 import { batchesToEnds } from '../consume/unread.js';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, UsageError } from '../errors.js';
 import type { ByteOutput } from '../terminal/byte-output.js';
-import { recordWriter } from '../text/record-format.js';
 import type { RecordWriter } from '../text/record-format.js';
 import { isPattern, patternText, withoutPatterns } from '../topics/chosen-topics.js';
 
-interface ConsumeFlags extends StartFlags {
+interface ConsumeFlags extends StartFlags, OutputFlags {
   readonly partition?: readonly number[];
   readonly last?: number;
   readonly maxMessages?: number;
   readonly timeoutMs?: number;
   readonly exitAtEnd?: boolean;
-  readonly format?: string;
   readonly group?: string;
   readonly groupInstanceId?: string;
   readonly key?: string;
@@ -42,7 +42,7 @@ interface ConsumeFlags extends StartFlags {
 const GRACE_MS = 5_000;
 
 export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
-  const plain = recordWriter(flags.format, context.json);
+  const { write: plain, flush } = recordOutput(context, flags);
   const writerOf = async (client: BarnabasClient): Promise<DecodedRecords | RecordWriter> => {
     if (flags.decode !== true) return plain;
     const { DecodedRecords: decoded } = await import('../consume/decoded-records.js');
@@ -56,9 +56,9 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
   }
   const { key } = flags;
   if (key !== undefined)
-    return context.withClient(async (client) =>
-      printHistory(context, client, await writerOf(client), args, { ...flags, key }),
-    );
+    return context
+      .withClient(async (client) => printHistory(context, client, await writerOf(client), args, { ...flags, key }))
+      .finally(flush);
   return context.withClient(
     async (client) => {
       const topics = await withoutPatterns(client.admin(), args, false);
@@ -75,7 +75,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
         const [only = ''] = args;
         // A group also gets the topics that come later.
         const subscribed = args.length === 1 && isPattern(only) ? { pattern: patternText(only) } : [...new Set(topics)];
-        const reading = { subscribed, partitions, flags, ending };
+        const reading = { subscribed, partitions, flags, ending, flush };
         return await (flags.group === undefined ? print : printAsMember)(
           context,
           consumer,
@@ -84,6 +84,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
         );
       } finally {
         ending.cancel();
+        flush();
         await consumer.close(context.terminal.interrupted.aborted ? GRACE_MS / 2 : undefined);
       }
     },
@@ -127,6 +128,8 @@ interface Reading {
   readonly partitions: readonly PlacedPartition[];
   readonly flags: ConsumeFlags;
   readonly ending: Ending;
+  /** Prints the records that the format has held back. */
+  readonly flush: () => void;
 }
 
 async function print(
@@ -183,7 +186,7 @@ async function printAsMember(
   { output, note, terminal }: CommandContext,
   consumer: Consumer,
   writer: DecodedRecords | RecordWriter,
-  { subscribed, flags, ending }: Reading,
+  { subscribed, flags, ending, flush }: Reading,
 ): Promise<number> {
   const say = (what: string) => (partitions: readonly TopicPartition[]) => note(`${what} ${namesOf(partitions)}`);
   consumer.subscribe(subscribed, {
@@ -195,6 +198,7 @@ async function printAsMember(
   for await (const batch of consumer.batches()) {
     ending.postpone();
     const printedTo = await printer.print(batch);
+    flush();
     await output.flush();
     const isTaken = !output.closed.aborted;
     if (isTaken && !printer.isDone) continue;

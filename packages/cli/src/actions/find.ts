@@ -1,57 +1,58 @@
 /** `barnabas find`: the records of a topic that contain a text. */
 import type { Action } from '../command-context.js';
 import type { DecodedRecords } from '../consume/decoded-records.js';
+import { recordOutput } from '../consume/record-output.js';
+import type { OutputFlags } from '../consume/record-output.js';
 import { partitionsOf } from '../consume/start.js';
 import { readWhole } from '../consume/whole-topics.js';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK } from '../errors.js';
 import { count } from '../text/quantities.js';
-import { recordWriter } from '../text/record-format.js';
-import type { ByteSink, PrintedRecord, RecordWriter } from '../text/record-format.js';
+import type { PrintedRecord } from '../text/record-format.js';
 import { withoutPatterns } from '../topics/chosen-topics.js';
 
-interface FindFlags {
+interface FindFlags extends OutputFlags {
   readonly ignoreCase?: boolean;
   readonly maxMessages?: number;
   readonly since?: number;
-  readonly format: string;
   readonly decode?: boolean;
   readonly isolationLevel: 'read_uncommitted' | 'read_committed';
 }
 
 export const find: Action<FindFlags> = async (context, [topic = '', text = ''], flags) => {
   const { output, terminal } = context;
-  const plain = recordWriter(context.json ? 'json' : flags.format, context.json);
+  const { write: plain, flush } = recordOutput(context, context.json ? { format: 'json' } : flags);
   const contains = matcher(text, flags.ignoreCase === true);
   const { maxMessages = Number.POSITIVE_INFINITY } = flags;
   let found = 0;
-  const records = await context.withClient(async (client) => {
-    const topics = await withoutPatterns(client.admin(), [topic], false);
-    const partitions = await partitionsOf(client, topics, undefined);
-    let decoded: DecodedRecords | undefined;
-    if (flags.decode === true) {
-      const { DecodedRecords: decoder } = await import('../consume/decoded-records.js');
-      decoded = new decoder(client, plain, context.note);
-    }
-    const write: RecordWriter = decoded?.write ?? plain;
-    const progress = () => `${found} found`;
-    const reading = { isolationLevel: flags.isolationLevel, since: flags.since, progress };
-    return readWhole(context, client, partitions, reading, async (batch) => {
-      await decoded?.prepare(batch.topic, batch);
-      const before = found;
-      for (const record of batch) {
-        const isFound = decoded === undefined ? contains(record) : printedContains(record, write, batch, text, flags);
-        if (!isFound) continue;
-        // The bar stands where the line is to come.
-        if (found === before && terminal.stderrIsTerminal) terminal.stderr.write('\r\u001B[K');
-        write(record, output, batch);
-        found += 1;
-        if (found >= maxMessages) break;
+  const records = await context
+    .withClient(async (client) => {
+      const topics = await withoutPatterns(client.admin(), [topic], false);
+      const partitions = await partitionsOf(client, topics, undefined);
+      let decoded: DecodedRecords | undefined;
+      if (flags.decode === true) {
+        const { DecodedRecords: decoder } = await import('../consume/decoded-records.js');
+        decoded = new decoder(client, plain, context.note);
       }
-      if (found > before) output.push();
-      if (output.full) await output.drained();
-      return found >= maxMessages;
-    });
-  });
+      const progress = () => `${found} found`;
+      const reading = { isolationLevel: flags.isolationLevel, since: flags.since, progress };
+      return readWhole(context, client, partitions, reading, async (batch) => {
+        await decoded?.prepare(batch.topic, batch);
+        const before = found;
+        for (const record of batch) {
+          const shown = decoded?.decode(record, batch) ?? record;
+          if (!contains(shown)) continue;
+          // The bar stands where the line is to come.
+          if (found === before && terminal.stderrIsTerminal) terminal.stderr.write('\r\u001B[K');
+          plain(shown, output, batch);
+          found += 1;
+          if (found >= maxMessages) break;
+        }
+        if (found > before) output.push();
+        if (output.full) await output.drained();
+        return found >= maxMessages;
+      });
+    })
+    .finally(flush);
   if (terminal.interrupted.aborted) return EXIT_INTERRUPTED;
   if (!context.json)
     context.note(`${found === 0 ? 'nothing' : found} found in ${count(records, 'record')} of ${topic}`);
@@ -68,22 +69,4 @@ function matcher(text: string, ignoreCase: boolean): (record: PrintedRecord) => 
   };
   return ({ key, value, headers }) =>
     has(value) || has(key) || headers.some((header) => has(Buffer.from(header.key)) || has(header.value));
-}
-
-/** A record that is decoded is looked for in what would be printed. */
-function printedContains(
-  record: PrintedRecord,
-  write: RecordWriter,
-  place: { readonly topic: string; readonly partition: number },
-  text: string,
-  { ignoreCase = false }: FindFlags,
-): boolean {
-  const parts: Buffer[] = [];
-  const sink: ByteSink = {
-    bytes: (value) => void parts.push(Buffer.from(value)),
-    text: (value) => void parts.push(Buffer.from(value)),
-  };
-  write(record, sink, place);
-  const printed = Buffer.concat(parts).toString();
-  return ignoreCase ? printed.toLowerCase().includes(text.toLowerCase()) : printed.includes(text);
 }

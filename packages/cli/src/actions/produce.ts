@@ -1,8 +1,8 @@
 /**
- * `barnabas produce TOPIC`: each line of standard input becomes a record.
+ * `barnabas produce TOPIC`: sends the lines, CSV rows or JSON array elements on standard input as records.
  *
- * Succeeds only if every line that was read has been acknowledged. After the first failure nothing
- * more is read; what is on its way is waited for, so that the counts in the message are true.
+ * Succeeds only if every record was read and acknowledged. After a failed send it stops reading and waits for the records
+ * in flight, so that the counts in its message are correct.
  */
 import type { AppendCondition, BarnabasClient } from '@barnabas/client';
 import type { CompressionType } from '@barnabas/protocol';
@@ -11,7 +11,9 @@ import { CliError, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, explain } from '../er
 import { Delivery } from '../produce/delivery.js';
 import type { OutgoingRecord } from '../produce/delivery.js';
 import type { EncodedRecords, SchemaFlags } from '../produce/encoded-records.js';
-import { RecordLines } from '../produce/record-lines.js';
+import { openInput } from '../produce/input-formats.js';
+import type { InputFlags } from '../produce/input-formats.js';
+import type { RecordSource } from '../produce/record-source.js';
 import { TargetTopic } from '../produce/target-topic.js';
 import { startProgress } from '../terminal/progress.js';
 import { unlessAborted } from '../terminal/interruption.js';
@@ -28,13 +30,8 @@ export interface ProducerFlags {
   readonly idempotence: boolean;
 }
 
-interface ProduceFlags extends ProducerFlags, SchemaFlags {
+interface ProduceFlags extends ProducerFlags, SchemaFlags, InputFlags {
   readonly partition?: number;
-  readonly keySeparator?: string;
-  readonly format?: string;
-  readonly keyField?: string;
-  readonly nullMarker?: string;
-  readonly encoding: string;
   readonly header?: readonly InputHeader[];
   readonly repartition?: boolean;
   readonly expectLastOffset?: number;
@@ -43,6 +40,8 @@ interface ProduceFlags extends ProducerFlags, SchemaFlags {
 
 /** After Ctrl-C, what was sent has this long to be acknowledged. */
 const GRACE_MS = 3_000;
+/** After this long without input, rows that were held back to detect the layout are sent. */
+const PAUSE_MS = 1_000;
 
 /** Options of the producer from the flags of a command. */
 export function producerOptions(flags: ProducerFlags) {
@@ -59,8 +58,13 @@ export function producerOptions(flags: ProducerFlags) {
 
 export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags) => {
   if (flags.keySeparator === '') throw new CliError('--key-separator must not be empty');
-  const lines = new RecordLines({ ...flags, maxLineBytes: flags.maxRequestSize });
   const { terminal } = context;
+  const lines = openInput(flags, (text) => {
+    // Clears the progress line, which is drawn again below the note.
+    if (terminal.stderrIsTerminal) terminal.stderr.write('\r\u001B[K');
+    context.note(text);
+  });
+  const input = { bytes: 0 };
   return context.withClient(
     async (client) => {
       const producer = client.producer(producerOptions(flags));
@@ -68,11 +72,14 @@ export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags
       const isTyped = terminal.stdinIsTerminal === true;
       if (isTyped && terminal.stderrIsTerminal) context.note('each line becomes a record; Ctrl-D ends');
       // The counter would be drawn into what is being typed.
-      const progress = isTyped ? undefined : await startProgress(terminal, () => delivery.counts);
+      const progress = isTyped ? undefined : await startProgress(terminal, () => ({ ...delivery.counts, ...input }));
       const started = performance.now();
       try {
         const target = new TargetTopic(client, topic, context.note);
-        await readRecords(context, lines, new Sender(client, delivery, target, flags));
+        await readRecords(context, lines, new Sender(client, delivery, target, flags), input);
+        if (lines.badRows > 0 && conditionOf(flags) !== undefined) {
+          delivery.fail(new CliError(`nothing was appended, because the input has ${count(lines.badRows, 'bad row')}`));
+        }
         if (!terminal.interrupted.aborted) await unlessAborted(delivery.append(), terminal.interrupted);
         await unlessAborted(producer.flush(), terminal.interrupted);
       } finally {
@@ -84,7 +91,7 @@ export const produce: Action<ProduceFlags> = async (context, [topic = ''], flags
         await new Promise((resolve) => setImmediate(resolve));
       }
       for (const remark of lines.remarks()) context.note(remark);
-      return summarise(context, delivery, flags, performance.now() - started);
+      return summarise(context, delivery, lines.badRows, flags, performance.now() - started);
     },
     { graceMs: 2 * GRACE_MS },
   );
@@ -99,7 +106,12 @@ function conditionOf({ expectLastOffset, expectEndOffset }: ProduceFlags): Appen
 }
 
 /** Reads standard input to its end, the first failure, or the interruption. */
-async function readRecords({ terminal }: CommandContext, lines: RecordLines, sender: Sender): Promise<void> {
+async function readRecords(
+  { terminal }: CommandContext,
+  lines: RecordSource,
+  sender: Sender,
+  input: { bytes: number },
+): Promise<void> {
   const { stdin, interrupted } = terminal;
   const { delivery } = sender;
   const stopReading = () => stdin.destroy();
@@ -110,8 +122,9 @@ async function readRecords({ terminal }: CommandContext, lines: RecordLines, sen
     return delivery.writable ? undefined : unlessAborted(delivery.drained(), interrupted);
   };
   try {
-    for await (const chunk of stdin as AsyncIterable<Buffer>) {
-      await lines.push(chunk, take);
+    for await (const chunk of withPauses(stdin as AsyncIterable<Buffer>, () => lines.isHolding)) {
+      input.bytes += chunk?.length ?? 0;
+      await (chunk === undefined ? lines.flush(take) : lines.push(chunk, take));
       if (delivery.hasFailed || interrupted.aborted) return;
     }
     if (!interrupted.aborted) await lines.end(take);
@@ -120,10 +133,30 @@ async function readRecords({ terminal }: CommandContext, lines: RecordLines, sen
     if (!interrupted.aborted) delivery.fail(error);
   } finally {
     interrupted.removeEventListener('abort', stopReading);
+    stopReading();
   }
 }
 
-/** Makes of what was read what is sent. */
+/** The chunks, and undefined for each pause that begins while `isWaiting`. */
+async function* withPauses(
+  chunks: AsyncIterable<Buffer>,
+  isWaiting: () => boolean,
+): AsyncGenerator<Buffer | undefined> {
+  const iterator = chunks[Symbol.asyncIterator]();
+  for (;;) {
+    const next = iterator.next();
+    if (isWaiting()) {
+      let timer: NodeJS.Timeout | undefined;
+      const pause = new Promise<undefined>((resolve) => (timer = setTimeout(() => resolve(undefined), PAUSE_MS)));
+      if ((await Promise.race([next, pause]).finally(() => clearTimeout(timer))) === undefined) yield undefined;
+    }
+    const result = await next;
+    if (result.done === true) return;
+    yield result.value;
+  }
+}
+
+/** Turns input records into outgoing records. */
 class Sender {
   #encoded: EncodedRecords | undefined;
 
@@ -190,7 +223,13 @@ class Sender {
   }
 }
 
-function summarise(context: CommandContext, delivery: Delivery, { acks }: ProduceFlags, elapsedMs: number): number {
+function summarise(
+  context: CommandContext,
+  delivery: Delivery,
+  badRows: number,
+  { acks }: ProduceFlags,
+  elapsedMs: number,
+): number {
   const { sent, acknowledged, bytes } = delivery.counts;
   // With acks 0 a node has received the records, and no leader has said that it has them.
   const outcome = acks === 0 ? 'sent' : 'acknowledged';
@@ -203,12 +242,21 @@ function summarise(context: CommandContext, delivery: Delivery, { acks }: Produc
     throw new CliError(`${text} (${acknowledged} of ${sent} records were ${outcome})`, exitCode, code);
   }
   if (context.json) {
-    context.output.json({ records: acknowledged, bytes, elapsedMs: Math.round(elapsedMs), interrupted });
+    context.output.json({
+      records: acknowledged,
+      bytes,
+      elapsedMs: Math.round(elapsedMs),
+      interrupted,
+      ...(badRows > 0 && { badRows }),
+    });
   } else {
     const rate = formatRate(acknowledged, bytes, elapsedMs);
     context.note(
       `${count(acknowledged, 'record')} ${outcome}${interrupted ? ' before the interruption' : ''}, ${rate}`,
     );
   }
-  return interrupted ? EXIT_INTERRUPTED : EXIT_OK;
+  if (interrupted) return EXIT_INTERRUPTED;
+  if (badRows > 0)
+    throw new CliError(`skipped ${count(badRows, 'bad row')}: correct the lines listed above and produce only those`);
+  return EXIT_OK;
 }

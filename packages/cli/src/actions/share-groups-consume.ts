@@ -6,13 +6,13 @@ import { QueueConsumer } from '@barnabas/client';
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import type { Action } from '../command-context.js';
 import { Ending } from '../consume/ending.js';
+import { recordOutput } from '../consume/record-output.js';
+import type { OutputFlags } from '../consume/record-output.js';
 import { EXIT_INTERRUPTED, EXIT_OK, hasCode } from '../errors.js';
-import { recordWriter } from '../text/record-format.js';
 
-interface ConsumeFlags {
+interface ConsumeFlags extends OutputFlags {
   readonly maxMessages?: number;
   readonly timeoutMs?: number;
-  readonly format?: string;
   readonly decode?: boolean;
   readonly release?: boolean;
   readonly reject?: boolean;
@@ -25,7 +25,7 @@ const GRACE_MS = 5_000;
 export const consumeShareGroup: Action<ConsumeFlags> = async (context, [groupId = '', ...topics], flags) => {
   const { output, terminal } = context;
   const { maxMessages = Number.POSITIVE_INFINITY, release = false, reject = false } = flags;
-  const plain = recordWriter(flags.format, context.json);
+  const { write: plain, flush } = recordOutput(context, flags);
   const type: AcknowledgeType = reject ? 'REJECT' : release ? 'RELEASE' : 'ACCEPT';
   return context.withClient(
     async (client) => {
@@ -57,6 +57,7 @@ export const consumeShareGroup: Action<ConsumeFlags> = async (context, [groupId 
           ending.postpone();
           await decoded?.prepare(record.topic, [record]);
           (decoded?.write ?? plain)(record, output, record);
+          flush();
           await output.flush();
           if (output.closed.aborted) break;
           await acknowledge(record);

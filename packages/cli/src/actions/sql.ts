@@ -1,15 +1,18 @@
-/** `barnabas sql`: runs statements and prints their rows as a table, or as lines of JSON with --json. */
+/** `barnabas sql`: runs statements and prints their rows as a table, CSV, TSV or JSON Lines. */
 import { createInterface } from 'node:readline/promises';
 import type { BarnabasClient, SqlColumn } from '@barnabas/client';
+import { csvLine } from '@barnabas/common/data-file';
 import { stringifyJson } from '@barnabas/protocol';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_INTERRUPTED, EXIT_OK, UsageError } from '../errors.js';
 import { columnWidths, formatRow, formatTable } from '../terminal/table.js';
+import { cellOf } from '../text/csv-records.js';
 import { readText } from '../text/read-file.js';
 
 interface SqlFlags {
   readonly file?: string;
   readonly fromBeginning?: boolean;
+  readonly format?: 'table' | 'csv' | 'tsv' | 'json';
 }
 
 /** Rows are shown together when none has come for so long, or when there are so many. */
@@ -17,15 +20,16 @@ const PAUSE_MS = 100;
 const MANY = 1_000;
 const PROMPT = 'sql> ';
 
-export const sql: Action<SqlFlags> = async (context, words, { file, fromBeginning = false }) => {
+export const sql: Action<SqlFlags> = async (context, words, flags) => {
+  const { file } = flags;
   const { terminal } = context;
   if (file !== undefined && words.length > 0) throw new UsageError('give a statement or a file, not both');
   return context.withClient(async (client) => {
     if (words.length === 0 && file === undefined && terminal.stdinIsTerminal === true) {
-      return converse(context, client, fromBeginning);
+      return converse(context, client, flags);
     }
     const given = words.length > 0 ? words.join(' ') : await statementsOf(context, file ?? '-');
-    await run(context, client, given, fromBeginning);
+    await run(context, client, given, flags);
     return terminal.interrupted.aborted ? EXIT_INTERRUPTED : EXIT_OK;
   });
 };
@@ -42,11 +46,14 @@ async function run(
   context: CommandContext,
   client: BarnabasClient,
   text: string,
-  fromBeginning: boolean,
+  { fromBeginning = false, format = 'table' }: SqlFlags,
   stopped?: AbortSignal,
 ): Promise<void> {
   const { output, terminal } = context;
-  const view = new RowView(context);
+  const view =
+    format === 'csv' || format === 'tsv'
+      ? new CsvView(context, format === 'csv' ? ',' : '\t')
+      : new RowView({ ...context, json: context.json || format === 'json' });
   const rows = client.sql(text, {
     fromBeginning,
     onColumns: (columns) => view.begin(columns),
@@ -72,7 +79,7 @@ async function run(
 }
 
 /** A prompt: statements may go over several lines, and end with a semicolon. */
-async function converse(context: CommandContext, client: BarnabasClient, fromBeginning: boolean): Promise<number> {
+async function converse(context: CommandContext, client: BarnabasClient, flags: SqlFlags): Promise<number> {
   const { terminal, output } = context;
   const lines = createInterface({ input: terminal.stdin, output: terminal.stdout, prompt: PROMPT, historySize: 1_000 });
   context.note('Statements end with ; and Ctrl-D ends the command. SHOW STREAMS; and SHOW FUNCTIONS; are a beginning.');
@@ -96,7 +103,7 @@ async function converse(context: CommandContext, client: BarnabasClient, fromBeg
     if (given.trimEnd().endsWith(';')) {
       try {
         running = new AbortController();
-        await run(context, client, given, fromBeginning, running.signal);
+        await run(context, client, given, flags, running.signal);
       } catch (error) {
         context.note(error instanceof Error ? error.message : String(error));
       }
@@ -110,6 +117,46 @@ async function converse(context: CommandContext, client: BarnabasClient, fromBeg
   }
   lines.close();
   return EXIT_OK;
+}
+
+/** Standard output has only the header and the rows; messages go to standard error. */
+class CsvView {
+  #names: readonly string[] | undefined;
+  #push: NodeJS.Immediate | undefined;
+
+  constructor(
+    private readonly context: CommandContext,
+    private readonly delimiter: ',' | '\t',
+  ) {}
+
+  begin(columns: readonly SqlColumn[]): void {
+    if (this.#names !== undefined) this.context.output.line('');
+    this.#names = columns.map(({ name }) => name);
+    this.#line(this.#names);
+  }
+
+  add(row: Readonly<Record<string, unknown>>): void {
+    this.#line((this.#names ?? []).map((name) => cellOf(row[name])));
+  }
+
+  gone(key: Readonly<Record<string, unknown>>): void {
+    this.context.note(`deleted: ${plain(stringifyJson(key))}`);
+  }
+
+  say(message: string): void {
+    this.context.note(plain(message));
+  }
+
+  end(): void {
+    clearImmediate(this.#push);
+    this.#push = undefined;
+    this.context.output.push();
+  }
+
+  #line(cells: readonly (string | null)[]): void {
+    this.context.output.line(csvLine(cells, this.delimiter));
+    this.#push ??= setImmediate(() => this.end());
+  }
 }
 
 class RowView {

@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag, offsetFlag } from '../consume/start.js';
-import { groupName, partitionList, repeatable, wholeNumber } from '../option-parsers.js';
+import { csvColumns, groupName, partitionList, repeatable, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addConsumeCommand(program: Command, run: Run): void {
@@ -54,7 +54,11 @@ export function addConsumeCommand(program: Command, run: Run): void {
     .option('-n, --max-messages <n>', 'end after this many records', wholeNumber(1))
     .option('--timeout-ms <ms>', 'end when no record came for this long', wholeNumber(1))
     .option('-e, --exit-at-end', 'end at the records that are there now')
-    .option('-f, --format <format>', "fields %t %p %o %k %v %h %T, escapes \\n \\t \\xHH, or json (default: '%v\\n')")
+    .option(
+      '-f, --format <format>',
+      "fields %t %p %o %k %v %h %T, escapes \\n \\t \\xHH, or json, csv, tsv (default: '%v\\n')",
+    )
+    .addOption(csvColumns())
     .option(
       '--decode',
       'print as JSON what has a registered schema, and the records of __consumer_offsets and other coordinators',
@@ -76,7 +80,8 @@ Formats:
   %t topic, %p partition, %o offset, %T timestamp in ms, %k key, %v value, %h headers as key=value,key=value,
   %% a per cent sign; null is nothing
   \\n, \\t, \\r, \\0, \\\\ and \\xHH (a byte)
-  json: a line for each record; keys and values that are not UTF-8 are in keyBase64 and valueBase64`,
+  json: a line for each record; keys and values that are not UTF-8 are in keyBase64 and valueBase64
+  csv, tsv: a column for each field of JSON values; an apostrophe precedes text that a spreadsheet would run as a formula`,
     )
     .action(run(async () => (await import('../actions/consume.js')).consume));
 }

@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag } from '../consume/start.js';
-import { wholeNumber } from '../option-parsers.js';
+import { csvColumns, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addFindCommand(program: Command, run: Run): void {
@@ -15,6 +15,7 @@ export function addFindCommand(program: Command, run: Run): void {
     .option('-n, --max-messages <n>', 'end after this many', wholeNumber(1))
     .option('--since <time>', 'look only from then on: 2026-07-01T12:00, or -1h30m (default: all records)', momentFlag)
     .option('-f, --format <format>', 'how to print them, as for consume', '%t-%p %o %k %v\\n')
+    .addOption(csvColumns())
     .option('--decode', 'look in, and print, the JSON of records that have a registered schema')
     .addOption(
       new Option('--isolation-level <level>', 'whether to read records of open transactions')

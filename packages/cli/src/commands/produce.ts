@@ -1,7 +1,7 @@
 /** `barnabas produce TOPIC`: names and options. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { acks, gatherHeaders, wholeNumber } from '../option-parsers.js';
+import { acks, columnNames, delimiter, gatherHeaders, repeatable, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export const COMPRESSION_CHOICES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
@@ -23,7 +23,7 @@ export function addProducerOptions(command: Command): Command {
 export function addProduceCommand(program: Command, run: Run): void {
   const command = program
     .command('produce')
-    .description('read lines from standard input and append each to a topic as a record')
+    .description('append the lines, CSV rows or JSON array elements on standard input to a topic')
     .argument('<topic>')
     .option('-p, --partition <n>', 'the partition of every record', wholeNumber(0, 2 ** 31 - 1))
     .addOption(
@@ -33,13 +33,27 @@ export function addProduceCommand(program: Command, run: Run): void {
     )
     .option(
       '-f, --format <format>',
-      "what a line is: json, as consume prints it, or fields %k %v %h %T %p with text between: '%k\\t%v'",
+      "input format: csv, tsv, json, or fields %k %v %h %T %p such as '%k\\t%v' (default: lines)",
     )
     .addOption(
       new Option(
         '--key-field <name>',
-        'lines are JSON, and this field of each is its key; user.id is id within user',
-      ).conflicts(['format', 'keySeparator']),
+        'use this CSV column or JSON field as the key; user.id is id within user',
+      ).conflicts('keySeparator'),
+    )
+    .option('--delimiter <character>', 'CSV: field delimiter; \\t is a tab (default: detected)', delimiter)
+    .option('--header-line <n>', 'CSV: line with the column names (default: detected)', wholeNumber(1, 10_000))
+    .option('--columns <names>', 'CSV: comma-separated column names for a file without a header', columnNames)
+    .addOption(
+      new Option(
+        '--decimal-separator <character>',
+        'CSV: read 1,000 and 1.000 as numbers (default: keep them as text)',
+      ).choices(['.', ',']),
+    )
+    .option(
+      '--text-columns <names>',
+      "CSV: columns that are never converted to numbers; '*' is all",
+      repeatable(columnNames),
     )
     .option('--null-marker <text>', 'a key, value or header that is this text is null: a tombstone is a null value')
     .option('-H, --header <key=value>', 'a header of every record; may be repeated', gatherHeaders)
@@ -61,9 +75,17 @@ export function addProduceCommand(program: Command, run: Run): void {
     .addHelpText(
       'after',
       `
-A topic that does not exist is made, if the cluster does so by itself, and you are told.
-The bytes of a line are kept. But text with a byte order mark becomes UTF-8 without it, and CRLF ends lines if it ends
-the first one; --encoding binary turns both off. The command ends with 0 only if every record was acknowledged.`,
+Examples:
+  barnabas produce orders --format csv --key-field id < orders.csv
+  barnabas produce orders --format json < orders.json
+
+Formats:
+  csv, tsv  each row becomes a JSON object whose fields are named by the header; bad rows are listed and skipped
+  json      one JSON array, or one record per line as "consume --format json" prints it
+
+A missing topic is created if the cluster allows it.
+Lines are sent byte for byte, except that text with a byte order mark is converted to UTF-8, and that CRLF ends lines if
+it ends the first one; --encoding binary disables both. The exit status is 0 only if every record was acknowledged.`,
     );
   addProducerOptions(command).action(run(async () => (await import('../actions/produce.js')).produce));
 }

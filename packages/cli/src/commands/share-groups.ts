@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { dateTime, shareGroupStates } from '../groups/option-parsers.js';
 import { gatherTopics } from '../groups/topic-selection.js';
-import { groupName, repeatable, wholeNumber, yes } from '../option-parsers.js';
+import { csvColumns, groupName, repeatable, wholeNumber, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/share-groups.js');
@@ -36,7 +36,11 @@ export function addShareGroupsCommands(program: Command, run: Run): void {
     .argument('<topic...>')
     .option('-n, --max-messages <n>', 'end after this many records', wholeNumber(1))
     .option('--timeout-ms <ms>', 'end when no record came for this long', wholeNumber(1))
-    .option('-f, --format <format>', "fields as for consume, %d which delivery it is, or json (default: '%v\\n')")
+    .option(
+      '-f, --format <format>',
+      "fields as for consume, %d which delivery it is, or json, csv, tsv (default: '%v\\n')",
+    )
+    .addOption(csvColumns())
     .option('--decode', 'print keys and values that have a registered schema as JSON')
     .addOption(new Option('--release', 'have each record delivered again, after a pause').conflicts('reject'))
     .option('--reject', 'make each record a dead letter')

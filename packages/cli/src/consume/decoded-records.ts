@@ -5,7 +5,7 @@ import { BarnabasError, stringifyJson } from '@barnabas/protocol';
 import { headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { SchemaReader } from '@barnabas/schemas';
 import { CliError } from '../errors.js';
-import type { PrintedRecord, RecordWriter } from '../text/record-format.js';
+import type { Place, PrintedRecord, RecordWriter } from '../text/record-format.js';
 
 type Keyed = Pick<PrintedRecord, 'key' | 'value'>;
 
@@ -45,12 +45,14 @@ export class DecodedRecords {
     }
   }
 
-  readonly write: RecordWriter = (record, sink, place) => {
+  readonly write: RecordWriter = (record, sink, place) => this.inner(this.decode(record, place), sink, place);
+
+  decode(record: PrintedRecord, place: Place): PrintedRecord {
     const decodeState = stateRecordDecoder(place.topic);
     if (decodeState !== undefined && record.key !== null) {
       const { offset, timestamp, headers } = record;
       const value = Buffer.from(stringifyJson(decodeState({ key: record.key, value: record.value })));
-      return this.inner({ offset, timestamp, headers, key: null, value }, sink, place);
+      return { offset, timestamp, headers, key: null, value };
     }
     const read = (bytes: Uint8Array | null): Uint8Array | null => {
       const reader = bytes === null ? undefined : this.#readers.get(headerOf(bytes)?.id ?? -1);
@@ -66,6 +68,6 @@ export class DecodedRecords {
     // By name: records of batches have getters.
     const { offset, timestamp, headers, deliveryCount } = record;
     const fields = { offset, timestamp, headers, ...(deliveryCount === undefined ? {} : { deliveryCount }) };
-    this.inner({ ...fields, key: read(record.key), value: read(record.value) }, sink, place);
-  };
+    return { ...fields, key: read(record.key), value: read(record.value) };
+  }
 }

@@ -2,8 +2,9 @@
  * Offsets of groups as lines of CSV, as Kafka's tool exports and reads them: `topic,partition,offset` of
  * one group, `group,topic,partition,offset` of several. With a line of titles, columns may stand in any order. Pure.
  */
+import { csvLine, withoutFormulaGuard } from '@barnabas/common/data-file';
 import { CliError } from '../errors.js';
-import { CsvError, formatCsvRow, parseCsv, plainText, wholeNumberCell } from '../text/csv.js';
+import { CsvError, parseCsv, wholeNumberCell } from '../text/csv.js';
 import type { CsvRow } from '../text/csv.js';
 
 export interface FileOffset {
@@ -21,7 +22,7 @@ export function formatOffsets(
   return offsets
     .map(({ groupId, topic, partition, offset }) => {
       const fields = [topic, partition, offset];
-      return formatCsvRow(isOfOne ? fields : [groupId, ...fields]);
+      return csvLine(isOfOne ? fields : [groupId, ...fields]);
     })
     .join('\n');
 }
@@ -81,7 +82,7 @@ function titledColumns(row: CsvRow | undefined): Columns | undefined {
 }
 
 function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): FileOffset {
-  const topic = plainText(cells[columns.topic] ?? '');
+  const topic = withoutFormulaGuard(cells[columns.topic] ?? '');
   const partition = wholeNumberCell(cells[columns.partition] ?? '');
   const offset = wholeNumberCell(cells[columns.offset] ?? '');
   const isTooLong = columns === OF_SEVERAL && cells.length > 4;
@@ -89,7 +90,7 @@ function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): Fil
     throw bad(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
   }
   return {
-    groupId: columns.group === -1 ? undefined : plainText(cells[columns.group] ?? ''),
+    groupId: columns.group === -1 ? undefined : withoutFormulaGuard(cells[columns.group] ?? ''),
     topic,
     partition,
     offset,

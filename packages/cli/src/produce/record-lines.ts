@@ -1,7 +1,4 @@
-/**
- * Records of standard input, a line each. Fails with a CliError that names the line and says what to do; the lines
- * before it have been given out then.
- */
+/** Records from standard input, one per line. The first bad line is an error; the lines before it have been delivered. */
 import { CliError, EXIT_FAILED, UsageError } from '../errors.js';
 import { count } from '../text/quantities.js';
 import { InputError, InputLines, encodingOf } from '../text/input-lines.js';
@@ -10,14 +7,16 @@ import { FormatError } from '../text/record-format.js';
 import { compileInputFormat } from '../text/record-input.js';
 import type { InputFormat, RecordReader } from '../text/record-input.js';
 import { RecordInputError } from '@barnabas/protocol';
-import type { InputRecord } from '@barnabas/protocol';
+import type { RecordSource, Take } from './record-source.js';
 
 export interface RecordLinesOptions extends InputFormat {
   readonly encoding: string;
   readonly maxLineBytes: number;
 }
 
-export class RecordLines {
+export class RecordLines implements RecordSource {
+  readonly badRows = 0;
+  readonly isHolding = false;
   readonly #lines: InputLines;
   readonly #read: RecordReader;
   #skipped = 0;
@@ -47,6 +46,8 @@ export class RecordLines {
   push(chunk: Buffer, take: Take): Promise<void> {
     return this.#give(() => this.#lines.push(chunk), take);
   }
+
+  async flush(): Promise<void> {}
 
   end(take: Take): Promise<void> {
     return this.#give(() => this.#lines.end(), take);
@@ -81,6 +82,3 @@ export class RecordLines {
     return new CliError(text, EXIT_FAILED, 'MESSAGE_TOO_LARGE');
   }
 }
-
-/** `bytes`: the length of the line, without its end. */
-export type Take = (record: InputRecord, bytes: number) => Promise<void> | undefined;

@@ -1,12 +1,16 @@
-/** Progress of a long command, on standard error, and only when a person watches it there. */
+/** The progress of `produce` on standard error, if that is a terminal. It has a bar if standard input is a file. */
+import { fstatSync } from 'node:fs';
 import { formatBytes } from '../text/quantities.js';
 import type { Terminal } from './terminal.js';
 
 const REFRESH_MS = 250;
+const COUNTS = '{acknowledged} of {sent} records acknowledged, {size}, {speed}/s';
+const BAR = '{bar} {percentage}%  {acknowledged} records, {size}, {speed}/s, {eta_formatted} left';
 
 export interface Counts {
   readonly sent: number;
   readonly acknowledged: number;
+  /** Read from standard input. */
   readonly bytes: number;
 }
 
@@ -14,24 +18,27 @@ export interface Progress {
   stop(): void;
 }
 
-/** Shows `counts` until stopped; nothing at all if standard error is no terminal. */
+/** Shows `counts` until it is stopped. */
 export async function startProgress(terminal: Terminal, counts: () => Counts): Promise<Progress> {
   if (!terminal.stderrIsTerminal) return { stop() {} };
-  const { SingleBar } = await import('cli-progress');
-  const bar = new SingleBar({
-    format: '{acknowledged} of {sent} records acknowledged, {size}, {speed}/s',
+  const { SingleBar, Presets } = await import('cli-progress');
+  const total = inputSize(terminal);
+  const options = {
+    format: total === 0 ? COUNTS : BAR,
+    barsize: 20,
     stream: terminal.stderr as NodeJS.WritableStream,
     clearOnComplete: true,
     hideCursor: null,
-  });
+  };
+  const bar = new SingleBar(options, Presets.shades_classic);
   const started = performance.now();
   const payload = () => {
     const { sent, acknowledged, bytes } = counts();
     const seconds = Math.max(performance.now() - started, 1) / 1000;
     return { sent, acknowledged, size: formatBytes(bytes), speed: formatBytes(bytes / seconds) };
   };
-  bar.start(1, 0, payload());
-  const refresh = setInterval(() => bar.update(0, payload()), REFRESH_MS);
+  bar.start(Math.max(1, total), 0, payload());
+  const refresh = setInterval(() => bar.update(Math.min(total, counts().bytes), payload()), REFRESH_MS);
   refresh.unref();
   return {
     stop() {
@@ -39,4 +46,11 @@ export async function startProgress(terminal: Terminal, counts: () => Counts): P
       bar.stop();
     },
   };
+}
+
+/** 0 unless standard input is a regular file. */
+function inputSize({ stdin }: Terminal): number {
+  const { fd } = stdin as { readonly fd?: unknown };
+  const stats = typeof fd === 'number' ? fstatSync(fd) : undefined;
+  return stats?.isFile() === true ? stats.size : 0;
 }

@@ -1,9 +1,7 @@
-/**
- * Tables as text (CSV), as programs and spreadsheets of several countries save them, and cells that stay text when a
- * spreadsheet opens them. Pure.
- */
+/** Small CSV files that are read whole and may have no header, such as exported offsets. Pure. */
+import { splitRows } from '@barnabas/common/data-file';
 
-/** The text is no table. The message names the line. */
+/** The text is not valid CSV. The message names the line. */
 export class CsvError extends Error {
   override readonly name = 'CsvError';
 }
@@ -36,74 +34,13 @@ function likeliestSeparator(text: string): string {
 }
 
 function rowsOf(text: string, separator: string, firstLine: number): CsvRow[] {
-  const rows: CsvRow[] = [];
-  let cells: string[] = [];
-  let line = firstLine;
-  let rowLine = line;
-  let at = 0;
-  const isBlank = (character: string | undefined) =>
-    character !== undefined && character !== separator && /[^\S\r\n]/.test(character);
-  const closeRow = () => {
-    while (cells.at(-1) === '') cells.pop();
-    rows.push({ line: rowLine, cells });
-    cells = [];
-  };
-  while (at < text.length) {
-    while (isBlank(text[at])) at++;
-    if (text[at] === '"') {
-      const quoted = quotedCell(text, at, line);
-      cells.push(quoted.value.trim());
-      line += quoted.value.match(LINE_END)?.length ?? 0;
-      at = quoted.end;
-      while (isBlank(text[at])) at++;
-      if (at < text.length && text[at] !== separator && !/[\r\n]/.test(text[at] ?? '')) {
-        throw new CsvError(`line ${line} goes on behind a quoted field`);
-      }
-    } else {
-      const from = at;
-      while (at < text.length && text[at] !== separator && text[at] !== '\r' && text[at] !== '\n') at++;
-      cells.push(text.slice(from, at).trim());
-    }
-    if (text[at] === separator) {
-      at++;
-      // What ends with a separator has an empty field behind it.
-      if (at === text.length) cells.push('');
-      continue;
-    }
-    at += text.startsWith('\r\n', at) ? 2 : 1;
-    closeRow();
-    line += 1;
-    rowLine = line;
-  }
-  if (cells.length > 0) closeRow();
-  return rows;
-}
-
-function quotedCell(text: string, from: number, line: number): { readonly value: string; readonly end: number } {
-  const found = /"((?:[^"]|"")*)"/y;
-  found.lastIndex = from;
-  const [whole, value = ''] = found.exec(text) ?? [];
-  if (whole === undefined) throw new CsvError(`line ${line} has a quote that is not closed`);
-  return { value: value.replaceAll('""', '"'), end: from + whole.length };
-}
-
-/** What spreadsheets take for the beginning of a formula, behind as many apostrophes as there may be. */
-const FORMULA = /^'*[=+\-@\t\r＝＋－＠]/;
-
-/** A line. An apostrophe before what would be a formula keeps it text; plainText takes it away again. */
-export function formatCsvRow(cells: readonly (string | number)[]): string {
-  return cells
-    .map((cell) => {
-      if (typeof cell === 'number') return String(cell);
-      const text = FORMULA.test(cell) ? `'${cell}` : cell;
-      return /[",;|\s]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-    })
-    .join(',');
-}
-
-/** A cell without the apostrophe that kept it text. */
-export function plainText(cell: string): string {
-  return cell.startsWith("'") && FORMULA.test(cell) ? cell.slice(1) : cell;
+  return splitRows(text.split(LINE_END), separator).map(({ cells, first, problem }) => {
+    const line = firstLine + first;
+    if (problem === 'unclosed-quote') throw new CsvError(`line ${line} has a quote that is not closed`);
+    if (problem !== undefined) throw new CsvError(`line ${line} has text after a closing quote`);
+    const trimmed = cells.map((cell) => cell.trim());
+    return { line, cells: trimmed.slice(0, trimmed.findLastIndex((cell) => cell !== '') + 1) };
+  });
 }
 
 /** A whole number from 0, as spreadsheets may write it too: 1.2E1, but not 1.2E5, which has lost digits. */

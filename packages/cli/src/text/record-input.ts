@@ -57,8 +57,11 @@ function jsonReader(field: string): (line: Buffer) => InputRecord {
 function parsedLine(line: Buffer): unknown {
   try {
     return parseJson(line.toString());
-  } catch {
-    throw new RecordInputError('is no JSON, of which --key-field takes the key: correct the line');
+  } catch (error) {
+    const cause = line.subarray(0, -1).includes('\r')
+      ? 'lines end with a carriage return alone; convert them with tr'
+      : (error as SyntaxError).message.replace(/\p{Cc}+/gu, ' ');
+    throw new RecordInputError(`is not valid JSON (${cause}): correct the line, or add --format csv for a CSV file`);
   }
 }
 

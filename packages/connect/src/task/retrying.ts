@@ -3,8 +3,8 @@
  * while after the task goes on, so that a status shows also what fails every other time.
  */
 
-/** The runtime repeats calls of the task; the connector has requests and connections of its own. */
-export type RetryingPart = 'runtime' | 'connector';
+/** The runtime repeats calls of the task; the connector has requests and connections of its own; a sink waits for topics. */
+export type RetryingPart = 'runtime' | 'connector' | 'topics';
 
 const HOLD_MS = 10_000;
 

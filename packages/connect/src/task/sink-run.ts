@@ -17,6 +17,7 @@ import type { Transform } from '../transforms/index.js';
 import { consumerOptions } from '../config/client-options.js';
 import type { Backoff } from '@barnabas/common';
 import { DeadLetters } from './dead-letters.js';
+import { watchMissingTopics } from './missing-topics.js';
 import { ErrorPolicy, inStage, StageError } from './error-policy.js';
 import { newBackoff } from '../backoff.js';
 import { sleep } from './pace.js';
@@ -83,13 +84,15 @@ export class SinkRun {
     });
     const keys = new ConfigReader(SINK_KEYS, config);
     const pattern = keys.text('topics.regex');
-    this.#consumer.subscribe(pattern === '' ? keys.list('topics') : { pattern }, {
+    const topics = pattern === '' ? keys.list('topics') : { pattern };
+    this.#consumer.subscribe(topics, {
       onAssigned: (partitions) => this.#inLine(() => this.#open(partitions)),
       onRevoked: (partitions) => this.#inLine(() => this.#revoke(partitions)),
       onLost: (partitions) => this.#inLine(() => this.#close(partitions)),
     });
     signal.addEventListener('abort', () => this.#consumer.wakeup(), { once: true });
     this.#run.started();
+    const stopWatching = watchMissingTopics(this.client.admin(), topics, (text) => retrying.set('topics', text));
     try {
       await this.#copy();
     } catch (error) {
@@ -100,6 +103,8 @@ export class SinkRun {
         );
       }
       throw error;
+    } finally {
+      stopWatching();
     }
   }
 

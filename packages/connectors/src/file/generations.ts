@@ -4,6 +4,7 @@
  * A log is a path that a program writes to. Rotation renames its file or copies and truncates it, so older lines are in
  * files beside it. A position counts for the file with the same bytes at that position, whatever its name is now.
  */
+import type { Checkpoint } from '@barnabas/connect';
 
 /** Kept in the log with each record. `position` alone is what Kafka's FileStreamSource keeps, and is enough. */
 export interface FileOffset {
@@ -14,6 +15,8 @@ export interface FileOffset {
   readonly modifiedMs?: number;
   /** Checksums of the file's first bytes and of those before the position. */
   readonly fingerprint?: string;
+  /** For CSV and JSON files: the line number and the columns, which are needed to resume at the position. */
+  readonly checkpoint?: Checkpoint;
 }
 
 export interface Generation {

@@ -15,20 +15,24 @@ import os from 'node:os';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
+import { DataFileError } from '@barnabas/connect';
+import { DataRecords } from './data-records.js';
+import type { DataFormat } from './data-records.js';
 import { absent } from './find.js';
 import { tickMs } from './folders.js';
 import type { Folders } from './folders.js';
 import { Fingerprints, HEAD_BYTES, fingerprint, fingerprintLengths, planReading } from './generations.js';
 import type { FileOffset, Generation } from './generations.js';
 import { RecordReader, TAIL_BYTES } from './record-reader.js';
-import type { RecordOptions, TextRecord } from './record-reader.js';
+import type { FileReader, RecordOptions, TextRecord } from './record-reader.js';
 
-export interface FollowedRecord {
-  readonly text: string;
+export interface FollowedRecord extends Pick<TextRecord, 'text' | 'data'> {
   readonly offset: FileOffset;
 }
 
 export interface FollowOptions extends RecordOptions {
+  /** Absent: the file is read as lines. */
+  readonly data?: DataFormat | undefined;
   /** Where a log begins that has never been read. */
   readonly from: 'beginning' | 'end';
   /** After this time without new lines, a record of several lines is taken as whole. */
@@ -47,7 +51,7 @@ export interface FollowOptions extends RecordOptions {
 interface Open {
   readonly handle: FileHandle;
   readonly file: string;
-  readonly reader: RecordReader;
+  readonly reader: FileReader;
   readonly fingerprints: Fingerprints;
   /** The file's first bytes, as far as read. */
   head: Buffer;
@@ -103,8 +107,9 @@ export class LogFollower {
   #isAtRest = false;
   /** Text in another encoding was found, and told. */
   #isDamaged = false;
-  /** That the last line has no line break was told. */
+  /** The warning about an unfinished last line has been logged. */
   #isUnfinished = false;
+  #waitsFor: string | undefined;
 
   constructor(
     readonly path: string,
@@ -120,6 +125,11 @@ export class LogFollower {
   /** Whether the log may be left alone until it has news. */
   get isAtRest(): boolean {
     return this.#isAtRest;
+  }
+
+  /** Why the end of the file has not been written to the topic, if the file is at rest. */
+  get waitsFor(): string | undefined {
+    return this.#waitsFor;
   }
 
   get isOpen(): boolean {
@@ -150,7 +160,14 @@ export class LogFollower {
     // A file that was closed is read again from its unfinished record on. So a turn goes on up to a record or the end:
     // otherwise a long record of a file that is closed after each turn would never come.
     let records: FollowedRecord[] | undefined = [];
-    while (records?.length === 0) records = await this.#step(sight);
+    try {
+      while (records?.length === 0) records = await this.#step(sight);
+    } catch (error) {
+      // The reader cannot continue, so the next attempt starts from the last offset.
+      if (error instanceof DataFileError) await this.close();
+      throw error instanceof DataFileError ? new DataFileError(`${this.path}: ${error.message}`) : error;
+    }
+    this.#waitsFor = undefined;
     this.#isAtRest = records === undefined && sight.isSettled && this.#isRead(sight);
     if (this.#isAtRest) this.#warnOfRest(this.#open?.reader.unfinished ?? '');
     return records ?? [];
@@ -158,13 +175,15 @@ export class LogFollower {
 
   /** `rest`: a line that nobody has written on for a while. */
   #warnOfRest(rest: string): void {
-    if (rest === '' || this.#isUnfinished) return;
+    if (rest === '') return;
+    this.#waitsFor =
+      this.options.data !== undefined
+        ? `${this.path} ends before its next row is complete: waiting for the rest`
+        : rest.includes('\r')
+          ? `${this.path} has carriage returns where lines should end, which are no line ends here: write it with newlines`
+          : `${this.path} ends without a newline: its last line is written to the topic once there is one`;
+    if (!this.#isUnfinished) this.options.warn(this.#waitsFor);
     this.#isUnfinished = true;
-    this.options.warn(
-      rest.includes('\r')
-        ? `${this.path} has carriage returns where lines should end, which are no line ends here: write it with newlines`
-        : `${this.path} ends without a newline: its last line is written to the topic once there is one`,
-    );
   }
 
   /** Gives the file back. Reading goes on all the same, in the file that has the bytes read so far. */
@@ -227,13 +246,15 @@ export class LogFollower {
       this.#isDamaged = true;
       this.options.warn(encodingProblem(this.path, open.reader.encoding, damaged.end));
     }
-    const followed = records.map(({ text, end, tail }) => ({
+    const followed = records.map(({ text, end, tail, data }) => ({
       text,
+      ...(data !== undefined && { data }),
       offset: {
         position: end,
         file: open.file,
         modifiedMs: Number(stat.mtimeMs),
         fingerprint: open.fingerprints.at(end, open.head, tail),
+        ...(data !== undefined && { checkpoint: data.checkpoint }),
       },
     }));
     this.#offset = followed.at(-1)?.offset ?? this.#offset;
@@ -341,7 +362,7 @@ export class LogFollower {
       this.#offset = { position, file, modifiedMs: Number(stat.mtimeMs), fingerprint: fingerprint(head, last) };
     }
     this.#atEnd = false;
-    const reader = new RecordReader(this.options, position, head);
+    const reader = this.#readerAt(position, head, isMatch);
     if (!isMatch) this.#growth = undefined;
     // A file that was rotated before it was opened gets no more lines.
     const lastGrowthMs = isLive ? (this.#growth?.atMs ?? this.options.monotonic()) : -Infinity;
@@ -351,12 +372,20 @@ export class LogFollower {
       file,
       reader,
       fingerprints: new Fingerprints(),
-      head,
-      last,
+      head: reader.readTo === position ? head : NO_BYTES,
+      last: reader.readTo === position ? last : NO_BYTES,
       lastGrowthMs,
       chosenAmong: files,
     };
     return this.#open;
+  }
+
+  #readerAt(position: number, head: Buffer, isMatch: boolean): FileReader {
+    const { data, warn } = this.options;
+    if (data === undefined) return new RecordReader(this.options, position, head);
+    const checkpoint = isMatch && position > 0 ? this.#offset?.checkpoint : undefined;
+    const resume = checkpoint === undefined ? undefined : { ...checkpoint, position };
+    return new DataRecords(data, resume, position, (message) => warn(`${this.path}: ${message}`));
   }
 
   async #plan(): Promise<Plan> {

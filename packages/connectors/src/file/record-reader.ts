@@ -6,6 +6,7 @@
  * begins.
  */
 import { TextEncodingError, detectEncoding } from '@barnabas/connect';
+import type { Checkpoint } from '@barnabas/connect';
 import { FileText } from './file-text.js';
 
 export interface TextRecord {
@@ -17,7 +18,15 @@ export interface TextRecord {
   readonly tail: Buffer;
   /** Some of its bytes are no text in the file's encoding. */
   readonly isDamaged: boolean;
+  /** Present for a row of a data file. `text` is then JSON, unless the row has a problem. */
+  readonly data?: { readonly checkpoint: Checkpoint; readonly key?: string | null; readonly problem?: string };
 }
+
+/** What the log follower needs from the reader of a format. */
+export type FileReader = Pick<
+  RecordReader,
+  'encoding' | 'readTo' | 'hasWholeLines' | 'unfinished' | 'push' | 'flush' | 'end'
+>;
 
 export interface RecordOptions {
   /** A label of the Encoding Standard: utf-8, utf-16le, windows-1252, shift_jis. Files that tell theirs have that. */

@@ -20,6 +20,7 @@ class Runtime {
   readonly offsets = new Map<string, Readonly<Record<string, unknown>>>();
   readonly values: string[] = [];
   readonly warnings: string[] = [];
+  status: string | undefined;
 
   async run(config: Record<string, string>, connector = fileSource) {
     const task = connector.createTask();
@@ -28,6 +29,7 @@ class Runtime {
       signal: new AbortController().signal,
       offsets: (partitions) => Promise.resolve(partitions.map((one) => this.offsets.get(JSON.stringify(one)))),
       log: (message, level) => void (level === 'warn' && this.warnings.push(message)),
+      retrying: (message) => void (this.status = message),
     };
     const base = connector === fileSource ? { files: folder } : {};
     await task.start(
@@ -42,9 +44,11 @@ class Runtime {
         const taken: string[] = [];
         while (taken.length < count) {
           for (const record of await task.poll()) {
-            taken.push(String(record.value));
+            const text =
+              record.error?.message ?? (typeof record.value === 'string' ? record.value : JSON.stringify(record.value));
+            taken.push(text);
             if (taken.length > committed) continue;
-            this.values.push(String(record.value));
+            this.values.push(text);
             this.offsets.set(JSON.stringify(record.sourcePartition), record.sourceOffset);
           }
         }
@@ -271,4 +275,52 @@ test("FileStreamSource has Kafka's keys, offsets and plain values", async () => 
   fs.writeFileSync(at('in.txt'), 'one\ntwo\nthree');
   expect(await task.take(1)).toEqual(['two']);
   expect(runtime.offsets.get(partition)).toMatchObject({ position: 8 });
+});
+
+test('CSV rows are read once across a restart, with their header and line numbers', async () => {
+  fs.writeFileSync(
+    at('a.csv'),
+    Buffer.from('\ufeffOrders\r\nid;note\r\n1;"two\r\nlines"\r\n2;b\r\n3;c\r\n', 'utf16le'),
+  );
+  const runtime = new Runtime();
+  const config = { format: 'csv', 'multiline.timeout.ms': '1' };
+  const first = await runtime.run(config);
+  await first.take(3, 1);
+  await first.stop();
+  fs.appendFileSync(at('a.csv'), Buffer.from('4\r\n5;e', 'utf16le'));
+  await (await runtime.run(config)).take(4);
+  expect(runtime.values).toEqual([
+    '{"id":1,"note":"two\\nlines"}',
+    '{"id":2,"note":"b"}',
+    '{"id":3,"note":"c"}',
+    `${at('a.csv')}: line 7 has 1 field instead of 2: "4"`,
+    '{"id":5,"note":"e"}',
+  ]);
+});
+
+test('a CSV file that is followed from its end still has its header', async () => {
+  fs.writeFileSync(at('a.csv'), 'id,note\n1,a\n');
+  const task = await new Runtime().run({ format: 'csv', 'multiline.timeout.ms': '1', 'start.position': 'end' });
+  await task.idle();
+  fs.appendFileSync(at('a.csv'), '2,b\n');
+  expect(await task.take(1)).toEqual(['{"id":2,"note":"b"}']);
+});
+
+test('the status names each path that matches no file, until there is one', async () => {
+  for (const [connector, config] of [
+    [fileSource, { files: `${at('b.json')},${folder}/none*`, format: 'json' }],
+    [fileStreamSource, { file: at('b.json'), format: 'json' }],
+  ] as const) {
+    const runtime = new Runtime();
+    const task = await runtime.run(config, connector);
+    await task.idle();
+    expect(runtime.status).toContain(`waiting for a file that matches ${at('b.json')}`);
+    fs.writeFileSync(at('b.json'), '[{"a": 1}]');
+    expect(await task.take(1)).toEqual(['{"a":1}']);
+    await task.idle();
+    expect(runtime.status).toBe(
+      connector === fileSource ? `waiting for a file that matches ${folder}/none*` : undefined,
+    );
+    fs.rmSync(at('b.json'));
+  }
 });

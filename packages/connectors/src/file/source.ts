@@ -1,9 +1,10 @@
 /**
- * The file source: follows log files and writes a record for each line, or for several that belong together.
+ * The file source: follows files and writes a record for each line, group of lines, CSV row or JSON value.
  * `FileStreamSourceConnector` is the same with Kafka's keys, for one file and without keys and headers.
  *
  * A source partition is a log's path, as in Kafka; its offset is a FileOffset.
  */
+import fs from 'node:fs/promises';
 import path from 'node:path';
 import type {
   ConfigKey,
@@ -13,14 +14,16 @@ import type {
   SourceTask,
   SourceTaskContext,
 } from '@barnabas/connect';
+import { parseJsonExactly } from '@barnabas/protocol';
 import { Settings, TASK_KEYS, atLeast, notEmpty, oneOf, regularExpression, shares } from '../shared/settings.js';
 import { wait } from '../shared/wait.js';
-import { findFiles, nameMatcher } from './find.js';
+import { dataFormatOf, dataKeys } from './data-keys.js';
+import { absent, findFiles, nameMatcher } from './find.js';
 import { Folders } from './folders.js';
 import { logsOf } from './generations.js';
 import type { FileOffset } from './generations.js';
 import { LogFollower } from './log-follower.js';
-import type { FollowOptions } from './log-follower.js';
+import type { FollowedRecord, FollowOptions } from './log-follower.js';
 import { Turns } from './turns.js';
 
 const topic: ConfigKey = {
@@ -47,7 +50,10 @@ const validEncoding: NonNullable<ConfigKey['validate']> = (value) => {
   }
 };
 
+const MAX_PROBLEMS_IN_STATUS = 5;
+
 const following: readonly ConfigKey[] = [
+  ...dataKeys,
   {
     name: 'encoding',
     type: 'string',
@@ -71,7 +77,8 @@ const following: readonly ConfigKey[] = [
     type: 'long',
     default: '2000',
     importance: 'low',
-    documentation: 'After this time without new lines a record of several lines is written as it is.',
+    documentation:
+      'After this time without new lines a record of several lines is written as it is, and so is a last CSV row that has all its fields but no line ending.',
     validate: atLeast(1),
   },
   {
@@ -79,7 +86,7 @@ const following: readonly ConfigKey[] = [
     type: 'int',
     default: '1000000',
     importance: 'low',
-    documentation: 'A longer record is split into several.',
+    documentation: 'Maximum record size. A longer line is split; a longer CSV row or JSON value is an error.',
     validate: atLeast(16),
   },
   {
@@ -171,8 +178,9 @@ class FileSourceTask implements SourceTask {
   #turns: Turns | undefined;
   #ready: SourceRecord[] = [];
   #nextScanMs = 0;
-  /** No file matches, which was told. */
-  #isMissing = false;
+  /** The paths and patterns that match no file. */
+  #missing: readonly string[] = [];
+  #status: string | undefined;
 
   constructor(private readonly isKafkas: boolean) {}
 
@@ -185,6 +193,7 @@ class FileSourceTask implements SourceTask {
     this.#turns = new Turns(monotonic, settings.number('poll.interval.ms'), (problem) => context.log(problem, 'warn'));
     this.#options = {
       encoding: settings.text('encoding'),
+      data: dataFormatOf(settings),
       ...(start === undefined ? {} : { start: new RegExp(start, 'u') }),
       maxBytes: settings.number('record.max.bytes'),
       from: settings.text('start.position') === 'end' ? 'end' : 'beginning',
@@ -205,8 +214,9 @@ class FileSourceTask implements SourceTask {
     if (this.#ready.length === 0) {
       if (performance.now() >= this.#nextScanMs) await this.#scan(context, options);
       await this.#turns?.read(most, context.signal, (log, records) => {
-        for (const { text, offset } of records) this.#ready.push(this.#record(log.path, text, offset));
+        for (const record of records) this.#ready.push(this.#record(log.path, record));
       });
+      this.#updateStatus(context);
     }
     if (this.#ready.length === 0) await wait(this.#settings.number('poll.interval.ms'), context.signal);
     return this.#ready.splice(0, most);
@@ -216,27 +226,39 @@ class FileSourceTask implements SourceTask {
     await this.#turns?.close();
   }
 
-  #record(file: string, text: string, offset: FileOffset): SourceRecord {
+  #record(file: string, { text, offset, data }: FollowedRecord): SourceRecord {
+    const hasKeyField = this.#options?.data?.keyField !== undefined;
     return {
       sourcePartition: { filename: file },
       sourceOffset: { ...offset },
       topic: this.#settings.text('topic'),
-      valueSchema: { type: 'string' },
-      value: text,
-      ...(this.isKafkas
-        ? {}
-        : {
-            keySchema: { type: 'string' },
-            key: file,
-            headers: [{ key: 'file', value: file, schema: { type: 'string' } }],
-          }),
+      ...(data === undefined
+        ? { valueSchema: { type: 'string' }, value: text }
+        : data.problem === undefined
+          ? { value: parseJsonExactly(text) }
+          : { error: new Error(`${file}: ${data.problem}`) }),
+      ...(hasKeyField
+        ? { keySchema: { type: 'string', optional: true }, key: data?.key ?? null }
+        : !this.isKafkas && { keySchema: { type: 'string' }, key: file }),
+      ...(!this.isKafkas && { headers: [{ key: 'file', value: file, schema: { type: 'string' } }] }),
     };
+  }
+
+  /** The task's status says what it is waiting for. */
+  #updateStatus(context: SourceTaskContext): void {
+    const missing = this.#missing.map((pattern) => `waiting for a file that matches ${pattern}`);
+    const problems = [...missing, ...(this.#turns?.problems ?? [])];
+    const more = problems.length - MAX_PROBLEMS_IN_STATUS;
+    const listed = [...problems.slice(0, MAX_PROBLEMS_IN_STATUS), ...(more > 0 ? [`and ${more} more`] : [])];
+    const status = listed.length === 0 ? undefined : listed.join('; ');
+    if (status !== this.#status) context.retrying?.(status);
+    this.#status = status;
   }
 
   /** Begins to follow logs that are new. */
   async #scan(context: SourceTaskContext, options: FollowOptions): Promise<void> {
-    this.#nextScanMs = performance.now() + (this.isKafkas ? Infinity : this.#settings.number('scan.interval.ms'));
-    const files = this.isKafkas ? [this.#settings.text('file')] : await this.#find(context);
+    this.#nextScanMs = performance.now() + this.#settings.number('scan.interval.ms');
+    const files = await (this.isKafkas ? this.#findOne(context) : this.#find(context));
     const unknown = files.filter((file) => !this.#followed.has(file));
     if (unknown.length === 0) return;
     const live = new Set(this.isKafkas ? files : liveFiles([...files, ...this.#followed]));
@@ -255,19 +277,31 @@ class FileSourceTask implements SourceTask {
     }
   }
 
+  async #findOne(context: SourceTaskContext): Promise<string[]> {
+    const file = this.#settings.text('file');
+    this.#setMissing(context, (await fs.stat(file).catch(absent)) === undefined ? [file] : []);
+    return [file];
+  }
+
   async #find(context: SourceTaskContext): Promise<string[]> {
     const excluded = this.#settings.list('files.exclude').map(nameMatcher);
+    const isWanted = (file: string) => !excluded.some((matches) => matches(path.basename(file)));
     const [task, tasks] = [this.#settings.config[TASK_KEYS.task], this.#settings.config[TASK_KEYS.of]];
-    const found = await findFiles(this.#settings.list('files'));
-    if (found.length === 0 && !this.#isMissing) {
-      context.log(`no file matches files=${this.#settings.text('files')}: the task waits for one`, 'warn');
-    }
-    this.#isMissing = found.length === 0;
-    return found.filter(
-      (file) =>
-        isShareOf(file, Number(task ?? 0), Number(tasks ?? 1)) &&
-        !excluded.some((matches) => matches(path.basename(file))),
+    const patterns = this.#settings.list('files');
+    const found = await Promise.all(patterns.map(async (pattern) => (await findFiles([pattern])).filter(isWanted)));
+    this.#setMissing(
+      context,
+      patterns.filter((_, index) => found[index]?.length === 0),
     );
+    return [...new Set(found.flat())].sort().filter((file) => isShareOf(file, Number(task ?? 0), Number(tasks ?? 1)));
+  }
+
+  #setMissing(context: SourceTaskContext, missing: readonly string[]): void {
+    const key = this.isKafkas ? 'file' : 'files';
+    for (const pattern of missing.filter((one) => !this.#missing.includes(one))) {
+      context.log(`no file matches ${key}=${pattern}: the task waits for one`, 'warn');
+    }
+    this.#missing = missing;
   }
 }
 

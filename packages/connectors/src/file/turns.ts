@@ -22,6 +22,7 @@ export class Turns {
   /** Those that could not be read. */
   readonly #failed = new Map<LogFollower, { readonly error: unknown; readonly againMs: number }>();
   readonly #told = new Map<LogFollower, string>();
+  readonly #problems = new Map<LogFollower, string>();
   /** The one that was read longest ago first. */
   readonly #open = new Set<LogFollower>();
   /** Those at rest that were not yet looked at in this round. */
@@ -36,6 +37,11 @@ export class Turns {
     /** Tells a person of a log that cannot be read, while others can. */
     private readonly warn: (problem: string) => void,
   ) {}
+
+  /** Why some logs are not read to their end. */
+  get problems(): readonly string[] {
+    return [...this.#problems.values()];
+  }
 
   add(log: LogFollower): void {
     this.#due.add(log);
@@ -69,6 +75,8 @@ export class Turns {
       const records = (await this.#trying(log, () => log.read())) ?? [];
       count += records.length;
       take(log, records);
+      if (log.waitsFor !== undefined) this.#problems.set(log, log.waitsFor);
+      else if (!this.#failed.has(log)) this.#problems.delete(log);
       if (log.isAtRest && this.#due.delete(log)) this.#resting.add(log);
       await this.#limitOpen(log);
     }
@@ -87,9 +95,10 @@ export class Turns {
     } catch (error) {
       this.#due.delete(log);
       this.#failed.set(log, { error, againMs: this.monotonic() + RETRY_MS });
-      const problem = `${log.path} cannot be read, and is tried again: ${error instanceof Error ? error.message : String(error)}`;
+      const problem = `${log.path} cannot be read, and is tried again: ${(error instanceof Error ? error.message : String(error)).replace(`${log.path}: `, '')}`;
       if (this.#told.get(log) !== problem) this.warn(problem);
       this.#told.set(log, problem);
+      this.#problems.set(log, problem);
       return undefined;
     }
   }

@@ -190,6 +190,8 @@ class HttpSourceTask implements SourceTask {
       this.#isMissing = true;
       context.log(`an answer of ${url} has nothing at records.path=${path}: no records are read from it`, 'warn');
     }
+    const isWaiting = at(body, path) === undefined;
+    context.retrying?.(isWaiting ? `waiting for a response that has records.path=${path}` : undefined);
     for (const value of recordsAt(body, path)) values.push(value);
     const place = this.#settings.text('next.path');
     if (place !== '') {

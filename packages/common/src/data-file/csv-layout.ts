@@ -1,0 +1,200 @@
+/** Detects the delimiter, the header and the column types of a CSV file from its first lines. */
+import { filledLength, splitRows } from './csv-rows.js';
+import type { Row } from './csv-rows.js';
+import { chooseStyles, isIdentifier, mayBeNumber } from './csv-values.js';
+import { DataFileError, quoted } from './types.js';
+import type { CsvLayout, DataOptions } from './types.js';
+
+/** In order of preference if several fit equally well: text often contains commas, and rarely tabs. */
+const DELIMITERS = ['\t', ';', '|', ','] as const;
+/** Excel reads the delimiter from a first line like this. */
+const DELIMITER_LINE = /^\s*"?sep=([^"])"?[\s,;]*$/i;
+const JSON_START = /^\s*(?:\{\s*(?:"|$)|\[\s*(?:[{\]]|$))/;
+const COMMENT = /^(?:#[ #]|\/\/)/;
+const YEAR = /^(?:19|20)\d\d$/;
+const DATE = /^\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}\b/;
+const MAX_COLUMNS = 20_000;
+const MAX_LISTED = 12;
+
+export interface DetectedLayout {
+  readonly layout: CsvLayout;
+  /** The index of the first line after the header. */
+  readonly dataStart: number;
+  /** The header as it is written, to recognize it when it is repeated. */
+  readonly header: readonly string[] | undefined;
+  readonly notes: readonly string[];
+}
+
+/** The sample as one delimiter cuts it. */
+interface Candidate {
+  readonly delimiter: string;
+  /** Without empty and malformed rows. */
+  readonly rows: readonly Row[];
+  /** The most frequent number of cells; 1 if the delimiter cuts no row. */
+  readonly width: number;
+  /** The index of the header in `rows`. */
+  readonly header: number;
+  /** Rows of that width from the header on. */
+  readonly matches: number;
+}
+
+/** Returns undefined if the lines contain no row. */
+export function detectLayout(sample: readonly string[], options: DataOptions): DetectedLayout | undefined {
+  const { headerLine, columns: givenNames, optionNames } = options;
+  const declared = DELIMITER_LINE.exec(sample[0] ?? '')?.[1];
+  const skipped = Math.max(declared === undefined ? 0 : 1, (headerLine ?? 1) - 1);
+  const lines = sample.map((line, index) => (index < skipped ? '' : line));
+  const firstLine = lines.find((line) => line.trim() !== '');
+  if (firstLine === undefined) return undefined;
+  if (JSON_START.test(firstLine)) throw new DataFileError('the input is JSON, not CSV: use the format json');
+  const fixed = options.delimiter ?? declared;
+  const isFirstRowKnown = headerLine !== undefined || givenNames !== undefined;
+  const candidates = (fixed === undefined ? DELIMITERS : [fixed]).map((one) =>
+    candidateOf(lines, one, isFirstRowKnown),
+  );
+  const { delimiter, rows, header: index } = bestOf(candidates, lines);
+  const header = givenNames !== undefined && headerLine === undefined ? undefined : rows[index];
+  const data = header === undefined ? rows : rows.slice(index + 1);
+  if (header === undefined && givenNames === undefined) {
+    if (/^[\s,;|"]*$/.test(lines.join(''))) return undefined;
+    throw new DataFileError(`the header ${quoted(firstLine)} is not valid CSV: check its quotes`);
+  }
+  const notes: string[] = [];
+  if (header !== undefined && !isFirstRowKnown) {
+    const value = header.cells.find((cell, at) => isValue(cell) && data.some(({ cells }) => isValue(cells[at] ?? '')));
+    if (value !== undefined) {
+      throw new DataFileError(
+        `line ${header.first + 1} looks like data, not a header, because it contains ${quoted(value)}: name the columns with ${optionNames.columns}, or set ${optionNames.headerLine} to the line of the header`,
+      );
+    }
+    if (lines.slice(0, header.first).some((line) => /[^\s,;|]/.test(line))) {
+      notes.push(
+        `line ${header.first + 1} is the header (${listed(header.cells.filter(Boolean))}), and the lines above it are skipped; set ${optionNames.headerLine} to choose another line`,
+      );
+    }
+  }
+  const columns = namesOf(givenNames ?? usedCells(header?.cells ?? [], data), notes);
+  const styles = stylesOf(columns, data, { ...options, delimiter }, notes);
+  const dataStart = header === undefined ? skipped : header.last + 1;
+  return { layout: { delimiter, columns, styles }, dataStart, header: header?.cells, notes };
+}
+
+/** Whether a cell is unlikely to be a column name. */
+function isValue(cell: string): boolean {
+  return !YEAR.test(cell) && (mayBeNumber(cell) || isIdentifier(cell) || DATE.test(cell));
+}
+
+function candidateOf(lines: readonly string[], delimiter: string, isFirstRowKnown: boolean): Candidate {
+  const rows = splitRows(lines, delimiter).filter(({ cells }) => filledLength(cells) > 0);
+  const counts = new Map<number, number>();
+  for (const { cells } of rows) if (cells.length > 1) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1);
+  const [width = 1] = [...counts].sort(([a, aCount], [b, bCount]) => bCount - aCount || b - a)[0] ?? [];
+  const header = isFirstRowKnown ? 0 : headerIndex(rows, width);
+  const matches = rows.slice(header).filter(({ cells }) => cells.length === width).length;
+  const isHeaderSplit = (rows[0]?.cells.length ?? 0) > 1 && header === 0;
+  // A delimiter that occurs in a few rows only is part of the text of a single column.
+  const fits = width > 1 && (isHeaderSplit || (matches > 1 && matches * 2 > rows.length - header));
+  return fits
+    ? { delimiter, rows, width, header, matches }
+    : { delimiter, rows, width: 1, header: headerIndex(rows, 1), matches: 0 };
+}
+
+/** The header is the first row that names every column. Titles and comments above it have fewer cells. */
+function headerIndex(rows: readonly Row[], width: number): number {
+  const regular = rows.filter(({ cells }) => width === 1 || cells.length === width);
+  const isUsed = (column: number) => regular.filter(({ cells }) => cells[column] !== '').length * 2 >= regular.length;
+  const used = Array.from({ length: width }, (_, column) => column).filter(isUsed);
+  // The first column may be unnamed, as the index column of pandas and R is.
+  const isComplete = ({ cells }: Row) =>
+    cells.length >= Math.min(2, width) &&
+    used.every((column) => (column === 0 && width > 1) || (cells[column] ?? '') !== '') &&
+    (filledLength(cells) > 1 || !regular.some((row) => filledLength(row.cells) > 1));
+  const complete = rows.findIndex((row) => isComplete(row) && !COMMENT.test(row.cells[0] ?? ''));
+  if (complete === -1) return 0;
+  if (rows[complete]?.cells.some(isValue) !== true) return complete;
+  // That row is data, so the header is a comment or leaves some columns unnamed.
+  const partial = rows.slice(0, complete).findLastIndex(({ cells }) => cells.filter(Boolean).length * 2 > used.length);
+  return partial === -1 ? complete : partial;
+}
+
+function bestOf(candidates: readonly Candidate[], lines: readonly string[]): Candidate {
+  const fitting = candidates.filter(({ matches }) => matches > 0);
+  // In "id,tags" above "1,a;b;c", semicolons fit too, but their header would be a row of the other candidate.
+  const isClean = (one: Candidate): number => {
+    const text = lines[one.rows[one.header]?.first ?? 0]?.replace(/"[^"]*"/g, '') ?? '';
+    return Number(fitting.every((other) => other === one || text.split(other.delimiter).length !== other.width));
+  };
+  const [best] = fitting.toSorted((a, b) => isClean(b) - isClean(a) || b.matches - a.matches);
+  // A single column: commas in it must be quoted.
+  return best ?? (candidates.at(-1) as Candidate);
+}
+
+/** Without the unnamed columns at the end that have no values. */
+function usedCells(header: readonly string[], data: readonly Row[]): readonly string[] {
+  const used = data.reduce((most, { cells }) => Math.max(most, filledLength(cells)), filledLength(header));
+  return header.slice(0, used);
+}
+
+function namesOf(cells: readonly string[], notes: string[]): readonly string[] {
+  if (cells.length > MAX_COLUMNS) {
+    throw new DataFileError(`the header has ${cells.length} columns, and the limit is ${MAX_COLUMNS}`);
+  }
+  const written = new Set(cells.map((cell) => cell.trim()));
+  const names = new Set<string>();
+  const renamed: string[] = [];
+  for (const [index, cell] of cells.entries()) {
+    let name = cell.trim();
+    if (name === '' || names.has(name)) {
+      name = `${name === '' ? 'column' : name}_${index + 1}`;
+      while (written.has(name) || names.has(name)) name += '_';
+      renamed.push(name);
+    }
+    names.add(name);
+  }
+  if (renamed.length > 0) notes.push(`columns with an empty or duplicate name are called ${listed(renamed)}`);
+  return [...names];
+}
+
+function stylesOf(
+  columns: readonly string[],
+  data: readonly Row[],
+  options: DataOptions & { readonly delimiter: string },
+  notes: string[],
+): CsvLayout['styles'] {
+  const { delimiter, decimalSeparator, textColumns = [], optionNames } = options;
+  const asText = new Set(
+    textColumns.includes('*')
+      ? columns.keys()
+      : textColumns.map((name) => columnIndex(columns, name, optionNames.textColumns)),
+  );
+  const values = columns.map((_, at) =>
+    asText.has(at) ? [] : data.map(({ cells }) => cells[at] ?? '').filter(Boolean),
+  );
+  const choices = chooseStyles(values, delimiter, decimalSeparator);
+  for (const [at, { ambiguous }] of choices.entries()) {
+    if (ambiguous === undefined) continue;
+    notes.push(
+      `column ${quoted(columns[at] ?? '')} is kept as text because it contains ${quoted(ambiguous)}; set ${optionNames.decimalSeparator} to "." or "," to read it as numbers`,
+    );
+  }
+  const withComma = columns.filter((_, at) => choices[at]?.style === 'comma');
+  if (decimalSeparator === undefined && withComma.length > 0) {
+    notes.push(
+      `the comma in ${listed(withComma)} is read as a decimal separator; set ${optionNames.decimalSeparator} or ${optionNames.textColumns} to change this`,
+    );
+  }
+  return choices.map(({ style }, at) => (asText.has(at) ? 'text' : style));
+}
+
+/** The index of the column that an option names. Letter case matters only if it tells two columns apart. */
+export function columnIndex(columns: readonly string[], name: string, option: string): number {
+  const exact = columns.indexOf(name);
+  const index = exact === -1 ? columns.findIndex((column) => column.toLowerCase() === name.toLowerCase()) : exact;
+  if (index !== -1) return index;
+  throw new DataFileError(`${option} names the column ${quoted(name)}, but the columns are ${listed(columns)}`);
+}
+
+function listed(names: readonly string[]): string {
+  const shown = names.slice(0, MAX_LISTED).map(quoted).join(', ');
+  return names.length > MAX_LISTED ? `${shown} and ${names.length - MAX_LISTED} more` : shown;
+}
