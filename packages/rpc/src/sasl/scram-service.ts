@@ -1,11 +1,13 @@
 /**
- * AuthenticationService: SCRAM in two calls, which end in a token for `authorization: Bearer`, and the users that have
- * credentials. Also the mechanism that takes those tokens, and SCRAM for connections, which need none.
+ * AuthenticationService: SCRAM in two calls that end in a token for `authorization: Bearer`, and the list of users. Also the
+ * mechanism that accepts those tokens, and SCRAM for connections, which need no token.
  *
- * A token is signed with a key that comes from its user's credential, which every node knows by the metadata log. So it
- * holds at every node, and ends with the credential: with a new password, and with the user.
+ * A token is signed with a key derived from its user's credential, which every node has from the metadata log. So it is
+ * valid at every node, until the password changes or the user is deleted.
  *
- * What the server must remember between the two steps travels with the client, signed by this process.
+ * The two calls may reach different nodes: the client carries the first two messages as `state`. The state needs no
+ * signature, because the client's proof covers both messages, and the server's nonce includes the time of the first step.
+ * It must not be signed with a key derived from the credential: anyone could then guess the password offline.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -43,13 +45,21 @@ const STEP_MS = 30_000;
 const TOKEN_MS = 3_600_000;
 const PREFIX = 'scram.';
 
+/** The time of the first step, at the end of the nonce in the server-first-message. */
+const ISSUED_AT = /^r=[^,]*~(\d+),/;
+
 interface Step {
   readonly mechanism: ScramMechanism;
   readonly user: string;
-  readonly header?: string;
+  readonly header: string;
   readonly clientFirstBare: string;
   readonly serverFirst: string;
-  readonly until: number;
+}
+
+/** What the client carries between the two calls. Not trusted before its proof is verified. */
+interface State {
+  readonly clientFirst: unknown;
+  readonly serverFirst: unknown;
 }
 
 interface Token {
@@ -122,21 +132,31 @@ export class ScramService implements Mechanism {
   }
 
   #claimedUser({ state }: v1.AuthenticateRequest): string | undefined {
-    const [body = '', signature = ''] = state.split('.');
-    return isSigned(body, signature, this.#secret) ? read<Step>(body).user : undefined;
+    try {
+      return readState(state).user;
+    } catch {
+      return undefined;
+    }
   }
 
   #begin(mechanism: ScramMechanism, message: string, knownUser?: string): Step {
     const client = readClientFirst(message, knownUser);
-    const answer = serverFirst(client, this.#credential(client.user, mechanism) ?? this.#imagined(client.user));
-    const until = this.#now() + STEP_MS;
+    const nonce = `${randomBytes(18).toString('base64')}~${Math.floor(this.#now())}`;
+    const answer = serverFirst(client, this.#credential(client.user, mechanism) ?? this.#imagined(client.user), nonce);
     const { user, header, bare } = client;
-    return { mechanism, user, header, clientFirstBare: bare, serverFirst: answer, until };
+    return { mechanism, user, header, clientFirstBare: bare, serverFirst: answer };
   }
 
   #finish(step: Step, message: string): { readonly text: string; readonly credential: ScramCredential } {
     const credential = this.#credential(step.user, step.mechanism);
-    if (this.#now() > step.until) throw notAuthenticated();
+    const ageMs = this.#now() - Number(ISSUED_AT.exec(step.serverFirst)?.[1]);
+    if (Number.isNaN(ageMs)) throw notAuthenticated();
+    if (Math.abs(ageMs) > STEP_MS) {
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        `The SCRAM exchange has expired: its first step was ${ageMs} ms ago, and the limit is ${STEP_MS} ms. Start again, and check that the clocks of the nodes agree.`,
+      );
+    }
     // Of a user that does not exist the proof is checked as well, so that the answer takes as long.
     const text = serverFinal(credential ?? unknown(step.mechanism), step, message);
     if (credential === undefined) throw notAuthenticated();
@@ -145,15 +165,12 @@ export class ScramService implements Mechanism {
 
   #first(mechanism: ScramMechanism, message: string): v1.AuthenticateResponse {
     const step = this.#begin(mechanism, message);
-    const body = write(step);
-    return { message: step.serverFirst, state: `${body}.${sign(body, this.#secret)}`, token: '', lifetimeMs: 0 };
+    const state: State = { clientFirst: message, serverFirst: step.serverFirst };
+    return { message: step.serverFirst, state: write(state), token: '', lifetimeMs: 0 };
   }
 
   #second(mechanism: ScramMechanism, message: string, state: string): v1.AuthenticateResponse {
-    const [body = '', signature = ''] = state.split('.');
-    if (!isSigned(body, signature, this.#secret)) throw notAuthenticated();
-    const step = read<Step>(body);
-    if (step.mechanism !== mechanism) throw notAuthenticated();
+    const step = { ...readState(state), mechanism };
     const { text: answer, credential } = this.#finish(step, message);
     const token: Token = { user: step.user, mechanism, until: this.#now() + TOKEN_MS };
     const text = write(token);
@@ -196,6 +213,14 @@ export class ScramService implements Mechanism {
   #now(): number {
     return this.options.now?.() ?? Date.now();
   }
+}
+
+/** The user is taken from the message that the proof covers. Throws SASL_AUTHENTICATION_FAILED. */
+function readState(text: string): Omit<Step, 'mechanism'> {
+  const state = read<State>(text);
+  if (typeof state.clientFirst !== 'string' || typeof state.serverFirst !== 'string') throw notAuthenticated();
+  const { user, header, bare } = readClientFirst(state.clientFirst);
+  return { user, header, clientFirstBare: bare, serverFirst: state.serverFirst };
 }
 
 function unknown(mechanism: ScramMechanism): ScramCredential {

@@ -217,7 +217,7 @@ describe('logging in over gRPC', () => {
     }
   });
 
-  test('tokens end, and cannot be made up; steps cannot be put together from several', async () => {
+  test('the steps may reach different nodes; neither a state nor a token can be altered, and both expire', async () => {
     let now = Date.now();
     const [one, other] = [0, 1].map(() => new ScramService({ ...options, now: () => now }));
     const call = (scram: ScramService | undefined, request: v1.AuthenticateRequest) =>
@@ -228,15 +228,26 @@ describe('logging in over gRPC', () => {
     const exchange = new ScramClient(mechanism, 'a=b,c', 'pencil');
     const first = await call(one, { mechanism, message: exchange.first, state: '' });
     const message = await exchange.final(first.message);
-    await expect(call(other, { mechanism, message, state: first.state })).rejects.toMatchObject(refused);
-    const { token, lifetimeMs } = await call(one, { mechanism, message, state: first.state });
+    const altered = (from: string | RegExp, to: string) => {
+      const text = Buffer.from(first.state, 'base64url').toString();
+      expect(text.replace(from, to)).not.toBe(text);
+      return call(other, { mechanism, message, state: Buffer.from(text.replace(from, to)).toString('base64url') });
+    };
+    // A user with the same credential: only the name differs.
+    users.set('twin', users.get('a=b,c') ?? []);
+    await expect(altered('a=3Db=2Cc', 'twin')).rejects.toMatchObject(refused);
+    await expect(altered(/~\d+/, `~${now + 1}`)).rejects.toMatchObject(refused);
+    await expect(altered(/"serverFirst":"[^"]*"/, '"serverFirst":1')).rejects.toMatchObject(refused);
+    users.delete('twin');
+    const { token, lifetimeMs } = await call(other, { mechanism, message, state: first.state });
     const identity = await other?.authenticate(token);
     expect(identity).toMatchObject({ principal: 'User:a=b,c' });
     await expect(other?.authenticate(`${token.slice(0, -2)}xx`)).rejects.toMatchObject(refused);
     now += lifetimeMs;
     expect(identity?.isValid()).toBe(false);
     await expect(other?.authenticate(token)).rejects.toMatchObject(refused);
-    await expect(call(one, { mechanism, message, state: first.state })).rejects.toMatchObject(refused);
+    await expect(call(one, { mechanism, message, state: first.state })).rejects.toThrow('has expired');
+    await expect(altered(/~\d+/, `~${now}`)).rejects.toMatchObject(refused);
     await expect(call(one, { mechanism: 'SCRAM-SHA-256', message: exchange.first, state: '' })).rejects.toMatchObject({
       errorName: 'UNSUPPORTED_SASL_MECHANISM',
     });
