@@ -12,19 +12,16 @@ export interface Extent {
 }
 
 /**
- * The partitions to read. INVALID_REQUEST for a partition named twice, a negative count or time; OFFSET_OUT_OF_RANGE
- * for a negative offset; UNKNOWN_TOPIC_OR_PARTITION.
+ * The partitions to read. Throws INVALID_REQUEST for a partition named twice or a negative count or time,
+ * OFFSET_OUT_OF_RANGE for a negative offset, UNKNOWN_TOPIC_OR_PARTITION and INCONSISTENT_TOPIC_ID.
  */
 export function checkConsume(request: v1.ConsumeRequest, topic: ReadTopic): readonly number[] {
-  const { partitions, maxRecords, start } = request;
+  const { partitions, maxRecords, start, positions } = request;
   if (maxRecords < 0) throw invalid('max_records must not be negative');
   if (new Set(partitions).size !== partitions.length) throw invalid('a partition is named once');
-  const position = start?.position;
-  if (position?.$case === 'timestampMs' && position.timestampMs < 0) throw invalid('timestamp_ms must not be negative');
-  if (position?.$case === 'offset' && position.offset < 0) {
-    throw new BarnabasError('OFFSET_OUT_OF_RANGE', 'an offset is 0 or more', { offset: position.offset });
-  }
-  for (const partition of partitions) {
+  checkStart(start?.position);
+  if (positions !== undefined) checkPositions(request, positions, topic);
+  for (const partition of [...partitions, ...(positions?.partitions ?? []).map((each) => each.partition)]) {
     if (partition < 0 || partition >= topic.partitionCount) {
       throw noSuchPartition({ topic: request.topic, partition }, topic.partitionCount);
     }
@@ -32,11 +29,40 @@ export function checkConsume(request: v1.ConsumeRequest, topic: ReadTopic): read
   return partitions.length > 0 ? partitions : Array.from({ length: topic.partitionCount }, (_, index) => index);
 }
 
+function checkStart(position: v1.StartPosition['position']): void {
+  if (position?.$case === 'timestampMs' && position.timestampMs < 0) throw invalid('timestamp_ms must not be negative');
+  if (position?.$case === 'offset' && position.offset < 0) {
+    throw new BarnabasError('OFFSET_OUT_OF_RANGE', 'an offset is 0 or more', { offset: position.offset });
+  }
+}
+
+function checkPositions(request: v1.ConsumeRequest, positions: v1.ConsumePositions, topic: ReadTopic): void {
+  if (positions.topicId !== '' && positions.topicId !== topic.topicId) {
+    throw new BarnabasError(
+      'INCONSISTENT_TOPIC_ID',
+      `Cannot resume reading topic ${request.topic}: the positions are for topic id ${positions.topicId}, but it has been recreated with id ${topic.topicId}. Read it without positions.`,
+      { topic: request.topic },
+    );
+  }
+  checkStart(positions.defaultStart?.position);
+  const [wanted, seen] = [new Set(request.partitions), new Set<number>()];
+  for (const { partition, offset } of positions.partitions) {
+    if (seen.has(partition)) throw invalid(`positions lists partition ${partition} twice: list it once`);
+    if (wanted.size > 0 && !wanted.has(partition)) {
+      throw invalid(`positions lists partition ${partition}, which is not in partitions: add it there or remove it`);
+    }
+    checkStart({ $case: 'offset', offset });
+    seen.add(partition);
+  }
+}
+
 export interface ExtentLookup {
   readonly topic: string;
   readonly topicId: string;
   readonly partitions: readonly number[];
   readonly start: v1.StartPosition['position'];
+  /** Where a partition resumes, in place of `start`. */
+  readonly resumed?: ReadonlyMap<number, number> | undefined;
   readonly stopAtEnd: boolean;
   readonly isolationLevel: v1.IsolationLevel;
   readonly rack: string;
@@ -50,9 +76,26 @@ const LATEST: OffsetSpec = { $case: 'latest', latest: true };
 /** Tells the extent of each partition, or why it was not found, as soon as its leader has answered. */
 export async function findExtents(
   log: Pick<LogReads, 'findOffsets'>,
+  { resumed, ...lookup }: ExtentLookup,
+  onFound: (partition: number, extent: Extent | BarnabasError) => void,
+): Promise<void> {
+  const placed = lookup.partitions.filter((partition) => resumed?.has(partition) === true);
+  const others = lookup.partitions.filter((partition) => resumed?.has(partition) !== true);
+  await Promise.all([
+    // Only their ends are looked up, with stop_at_end.
+    findFrom(log, { ...lookup, partitions: placed, start: { $case: 'offset', offset: 0 } }, (partition, found) =>
+      onFound(partition, found instanceof BarnabasError ? found : { ...found, from: resumed?.get(partition) ?? 0 }),
+    ),
+    findFrom(log, { ...lookup, partitions: others }, onFound),
+  ]);
+}
+
+async function findFrom(
+  log: Pick<LogReads, 'findOffsets'>,
   { topic, topicId, partitions, start, stopAtEnd, isolationLevel, rack, timeoutMs }: ExtentLookup,
   onFound: (partition: number, extent: Extent | BarnabasError) => void,
 ): Promise<void> {
+  if (partitions.length === 0) return;
   const specs = specsOf(start, stopAtEnd);
   const toExtent = (offsets: readonly number[]): Extent => {
     const end = offsets.at(-1) ?? 0;

@@ -55,6 +55,18 @@ class FakeLog implements LogReads {
     this.#changed();
   }
 
+  /** Takes an offset and holds no record. */
+  writeMarker(partition: number): void {
+    const baseOffset = this.#end(partition);
+    this.#batches[partition]?.push(Buffer.alloc(0));
+    for (const reader of this.#readers) if (reader.request.partition === partition) this.#push(reader, baseOffset);
+  }
+
+  addPartition(): void {
+    this.#batches.push([]);
+    this.#changed();
+  }
+
   giveBack(partition: number): void {
     this.#outages.delete(partition);
     for (const ask of this.#waiting.splice(0)) ask();
@@ -152,7 +164,11 @@ type Answer = (index: number, result: v1.ListOffsetsResult) => void;
 /** A client that has called, and what it has heard. */
 class Client {
   readonly heard: string[] = [];
+  /** Kept as log_service.proto tells a client to. */
+  readonly offsets = new Map<number, number>();
+  messages = 0;
   closed: string | undefined;
+  #reported: v1.ConsumePositions | undefined;
   #listener: StreamListener<never> | undefined;
 
   constructor(log: LogReads, request: Partial<v1.ConsumeRequest>) {
@@ -160,7 +176,11 @@ class Client {
       handle: (listener) => {
         this.#listener = listener;
       },
-      write: ({ records, partitions }) => {
+      write: ({ records, partitions, positions }) => {
+        this.messages += 1;
+        this.#reported = positions ?? this.#reported;
+        for (const { partition, offset } of positions?.partitions ?? []) this.offsets.set(partition, offset);
+        for (const { partition, offset } of records) this.offsets.set(partition, offset + 1);
         this.heard.push(
           ...records.map(({ partition, value }) => `${partition}:${Buffer.from(value ?? []).toString()}`),
         );
@@ -183,6 +203,13 @@ class Client {
       { timeoutMs: undefined },
       () => {},
     );
+  }
+
+  /** Breaks the stream, and returns the positions to resume with. */
+  disconnect(): v1.ConsumePositions {
+    this.#listener?.onClose(undefined);
+    const partitions = [...this.offsets].map(([partition, offset]) => ({ partition, offset }));
+    return v1.ConsumePositions.create({ ...this.#reported, partitions });
   }
 }
 
@@ -282,4 +309,80 @@ test('a broker that can read nothing sends its client elsewhere, a gateway waits
     outcomes.push(client.closed);
   }
   expect(outcomes).toEqual([undefined, 'LEADER_NOT_AVAILABLE']);
+});
+
+describe('resuming', () => {
+  let log: FakeLog;
+  const connect = async (request: Partial<v1.ConsumeRequest>): Promise<Client> => {
+    const client = new Client(log, request);
+    await settled();
+    log.time.advance(1);
+    return client;
+  };
+
+  beforeEach(() => {
+    log = new FakeLog(2, true);
+    for (const partition of [0, 0, 1]) log.write(partition, 'old');
+    log.time.advance(5);
+  });
+
+  test('a reader from the end gets its positions at once, and misses nothing between two calls', async () => {
+    const first = await connect({});
+    expect(Object.fromEntries(first.offsets)).toEqual({ 0: 2, 1: 1 });
+    log.write(0, 'seen');
+    const positions = first.disconnect();
+    for (const partition of [0, 1]) log.write(partition, 'gap');
+    expect((await connect({ positions })).heard).toEqual(['0:gap', '1:gap']);
+  });
+
+  test('a partition that had no leader, and so no position, is resumed from the time of the first call', async () => {
+    log.takeAway(1);
+    const positions = (await connect({})).disconnect();
+    log.giveBack(1);
+    log.write(1, 'gap');
+    log.time.advance(5);
+    const again = (await connect({ positions: { ...positions, partitions: [] }, partitions: [1] })).heard;
+    expect([again, (await connect({ positions })).heard]).toEqual([['1:gap'], ['1:gap']]);
+  });
+
+  test('added partitions are read from their start, during a call and after it', async () => {
+    const first = await connect({});
+    log.addPartition();
+    log.write(2, 'during');
+    expect(first.heard).toEqual(['2:during']);
+    const positions = first.disconnect();
+    log.addPartition();
+    log.write(3, 'after');
+    expect((await connect({ positions })).heard).toEqual(['3:after']);
+  });
+
+  test('a position moves past offsets without records', async () => {
+    const client = await connect({});
+    log.writeMarker(1);
+    log.time.advance(1_000);
+    expect(client.offsets.get(1)).toBe(2);
+  });
+
+  test('max_records and stop_at_end leave positions from which the rest is read', async () => {
+    const first = await connect({ start: earliest, maxRecords: 1 });
+    // The positions came with the record.
+    expect([first.heard, first.messages, first.closed]).toEqual([['0:old'], 1, 'OK']);
+    const rest = await connect({ positions: first.disconnect(), stopAtEnd: true });
+    expect([rest.heard.sort(), rest.closed]).toEqual([['0:old', '1:old'], 'OK']);
+    const none = await connect({ positions: rest.disconnect(), stopAtEnd: true });
+    expect([none.messages, none.closed]).toEqual([0, 'OK']);
+    expect(Object.fromEntries((await connect({ stopAtEnd: true })).offsets)).toEqual({ 0: 2, 1: 1 });
+  });
+
+  const at = (...pairs: [number, number][]) => pairs.map(([partition, offset]) => ({ partition, offset }));
+
+  test.each<[string, Partial<v1.ConsumePositions>, number[]]>([
+    ['INCONSISTENT_TOPIC_ID', { topicId: 'deleted' }, []],
+    ['INVALID_REQUEST', { partitions: at([0, 1], [0, 2]) }, []],
+    ['INVALID_REQUEST', { partitions: at([0, 1]) }, [1]],
+    ['OFFSET_OUT_OF_RANGE', { partitions: at([0, -1]) }, []],
+    ['UNKNOWN_TOPIC_OR_PARTITION', { partitions: at([2, 0]) }, []],
+  ])('%s for the positions %j', async (name, positions, partitions) => {
+    expect((await connect({ partitions, positions: v1.ConsumePositions.create(positions) })).closed).toBe(name);
+  });
 });

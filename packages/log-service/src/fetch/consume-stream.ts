@@ -13,6 +13,7 @@
  * Invariants:
  *   CST1  what is fetched and not sent is bounded by the node's limits.consumeBytes, and one message more a leader
  *   CST2  records of one partition go out in offset order, each once, none before its start, none at or above its end
+ *   CST3  a position is reported after the records before it, and no later than the records after it
  */
 import { InvariantError, growingPauseMs, present } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
@@ -28,6 +29,7 @@ import {
 import type { ConsumedChunk } from '@barnabas/protocol';
 import type { CallContext, ResponseStream } from '@barnabas/rpc';
 import { timeToTry } from '../deadline.js';
+import { UnreportedPositions } from './consume-positions.js';
 import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
@@ -45,6 +47,8 @@ const PAUSE = { minMs: 100, maxMs: 10_000 };
 /** A failure that is mended by the next attempt is no news for the client. */
 const FAILURES_TO_TELL = 2;
 const NOBODY_NAMED: v1.ConsumedPartition[] = [];
+/** How long positions wait for records to travel with: a simple client expects records in its first message. */
+const POSITIONS_DELAY_MS = 1_000;
 
 /** One partition of the call. */
 interface Reading {
@@ -53,6 +57,8 @@ interface Reading {
   extent: Extent | undefined;
   /** Behind what was fetched last. */
   position: number;
+  /** The position that the client has, or will get with the next message. */
+  clientPosition: number;
   /** The leader epoch of the record before the position; -1 if none was read. */
   lastEpoch: number;
   read: PartitionRead | undefined;
@@ -95,6 +101,12 @@ export class ConsumeStream {
   #lastWait: Timer | undefined;
   readonly #waitMs: number;
   readonly #calledAtMs: number;
+  /** Where partitions start that are not in `#resumed`. */
+  readonly #from: v1.StartPosition['position'];
+  /** The positions of the request, and offset 0 for partitions that were added during the call. */
+  readonly #resumed: Map<number, number>;
+  #positions: UnreportedPositions | undefined;
+  #positionsTimer: Timer | undefined;
 
   constructor(
     request: v1.ConsumeRequest,
@@ -109,6 +121,8 @@ export class ConsumeStream {
     this.#left = request.maxRecords === 0 ? Infinity : request.maxRecords;
     this.#waitMs = timeToTry(context);
     this.#calledAtMs = log.clock.now();
+    this.#from = (request.positions?.defaultStart ?? request.start)?.position;
+    this.#resumed = new Map(request.positions?.partitions.map(({ partition, offset }) => [partition, offset]));
     this.#reads = log.open((message, release) => this.#receive(message, release), context.caller);
     stream.handle({
       onMessage() {},
@@ -117,6 +131,7 @@ export class ConsumeStream {
           this.#isBlocked = false;
           this.#tellOutages();
           this.#flow();
+          this.#reportPositionsIn(POSITIONS_DELAY_MS);
         }),
       onClose: () => {
         this.#close();
@@ -133,42 +148,64 @@ export class ConsumeStream {
   // --- partitions ---
 
   #start(): void {
-    const { topic, start, rack = '' } = this.#request;
+    const { topic } = this.#request;
     const known = this.#log.topic(topic);
     this.#topicId = known.topicId;
-    for (const partition of checkConsume(this.#request, known)) {
-      this.#readings.set(partition, {
-        partition,
-        extent: undefined,
-        position: -1,
-        lastEpoch: -1,
-        read: undefined,
-        rack,
-        isDone: false,
-        failure: undefined,
-        failures: 0,
-        retryAtMs: Infinity,
-        isNamed: false,
-      });
-    }
+    const partitions = checkConsume(this.#request, known);
+    const unplaced = partitions.filter((partition) => !this.#resumed.has(partition));
+    this.#positions = new UnreportedPositions(known.topicId, unplaced, { position: this.#startAfterOutage() });
+    const readings = partitions.map((partition) => this.#add(partition));
     this.#stopWatching = this.#log.onChange(() => this.#guarded(() => this.#metadataChanged()));
     this.#reads.grant(this.#log.limits.consumeBytes);
-    const readings = [...this.#readings.values()];
     const outages = new Set(readings.filter(({ partition }) => this.#log.outage(topic, partition) !== undefined));
     this.#find(
       readings.filter((reading) => !outages.has(reading)),
-      start?.position,
+      this.#from,
     );
     this.#find([...outages], this.#startAfterOutage());
     this.#tellOutages();
+    this.#reportPositionsIn(POSITIONS_DELAY_MS);
     this.#endIfRead();
   }
 
-  /** What is written between the return of a leader and the look-up of its end came after the call, and is wanted. */
+  #add(partition: number): Reading {
+    const reading: Reading = {
+      partition,
+      extent: undefined,
+      position: -1,
+      clientPosition: -1,
+      lastEpoch: -1,
+      read: undefined,
+      rack: this.#request.rack ?? '',
+      isDone: false,
+      failure: undefined,
+      failures: 0,
+      retryAtMs: Infinity,
+      isNamed: false,
+    };
+    this.#readings.set(partition, reading);
+    return reading;
+  }
+
+  /** A broker does not read them: a new partition that another broker leads would fail the call. */
+  #addNewPartitions(partitionCount: number): void {
+    const { partitions, stopAtEnd } = this.#request;
+    if (partitions.length > 0 || stopAtEnd || !this.#log.isRouted) return;
+    const added: Reading[] = [];
+    for (let partition = this.#readings.size; partition < partitionCount; partition++) {
+      this.#resumed.set(partition, 0);
+      added.push(this.#add(partition));
+    }
+    this.#find(added, this.#from);
+  }
+
+  get #isFromLatest(): boolean {
+    return this.#from === undefined || this.#from.$case === 'latest';
+  }
+
+  /** Records written between a leader's return and the lookup of its end came after the call, and are wanted. */
   #startAfterOutage(): v1.StartPosition['position'] {
-    const position = this.#request.start?.position;
-    const isLatest = position === undefined || position.$case === 'latest';
-    return isLatest ? { $case: 'timestampMs', timestampMs: this.#calledAtMs } : position;
+    return this.#isFromLatest ? { $case: 'timestampMs', timestampMs: this.#calledAtMs } : this.#from;
   }
 
   #find(readings: readonly Reading[], start: v1.StartPosition['position']): void {
@@ -176,7 +213,7 @@ export class ConsumeStream {
     const { topic, stopAtEnd, isolationLevel, rack = '' } = this.#request;
     const partitions = readings.map(({ partition }) => partition);
     const lookup = { topic, topicId: this.#topicId, partitions, start, stopAtEnd, isolationLevel, rack };
-    findExtents(this.#log, { ...lookup, timeoutMs: this.#waitMs }, (partition, found) =>
+    findExtents(this.#log, { ...lookup, resumed: this.#resumed, timeoutMs: this.#waitMs }, (partition, found) =>
       this.#guarded(() => this.#found(present(this.#readings.get(partition), 'the partition asked for'), found)),
     ).catch((error: unknown) => this.#fail(error));
   }
@@ -189,6 +226,9 @@ export class ConsumeStream {
     }
     reading.extent = found;
     reading.position = found.from;
+    this.#moveClient(reading, found.from);
+    // The same request would find a later end, so a reader from the end needs its position at once.
+    if (this.#isFromLatest && !this.#resumed.has(reading.partition)) this.#reportPositionsIn(0);
     // Where the start lies beyond the end, the leader says what is wrong with it.
     if (found.from === found.until) this.#endReading(reading);
     else this.#read(reading);
@@ -273,9 +313,11 @@ export class ConsumeStream {
 
   #metadataChanged(): void {
     const { topic } = this.#request;
-    if (this.#log.topic(topic).topicId !== this.#topicId) {
+    const { topicId, partitionCount } = this.#log.topic(topic);
+    if (topicId !== this.#topicId) {
       throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic} has been deleted`, { topic });
     }
+    this.#addNewPartitions(partitionCount);
     this.#retry();
     this.#tellOutages();
     this.#endIfRead();
@@ -291,7 +333,7 @@ export class ConsumeStream {
       reading.isNamed = outage !== undefined;
       partitions.push({ partition: reading.partition, error: outage && errorToProto(outage) });
     }
-    if (partitions.length > 0) this.#isBlocked = !this.#stream.write({ records: [], partitions });
+    if (partitions.length > 0) this.#send([], partitions);
   }
 
   #outageOf({ partition, isDone, failure, failures }: Reading): BarnabasError | undefined {
@@ -299,6 +341,33 @@ export class ConsumeStream {
     const outage = this.#log.outage(this.#request.topic, partition);
     const isTold = failures >= FAILURES_TO_TELL || failure?.errorName === 'KAFKA_STORAGE_ERROR';
     return outage ?? (isTold ? failure : undefined);
+  }
+
+  // --- positions ---
+
+  #moveClient(reading: Reading, offset: number): void {
+    reading.clientPosition = offset;
+    this.#positions?.set(reading.partition, offset);
+    this.#reportPositionsIn(POSITIONS_DELAY_MS);
+  }
+
+  /** Unless another message takes them along first. */
+  #reportPositionsIn(delayMs: number): void {
+    if (this.#isOver || this.#positions?.isEmpty !== false) return;
+    if (this.#positionsTimer !== undefined && delayMs > 0) return;
+    this.#positionsTimer?.cancel();
+    this.#positionsTimer = this.#log.timers.after(delayMs, () => {
+      this.#positionsTimer = undefined;
+      if (!this.#isBlocked) this.#guarded(() => this.#reportPositions());
+    });
+  }
+
+  #reportPositions(): void {
+    if (this.#positions?.isEmpty === false) this.#send([], NOBODY_NAMED);
+  }
+
+  #send(records: v1.ConsumedRecord[], partitions: v1.ConsumedPartition[]): void {
+    this.#isBlocked = !this.#stream.write({ records, partitions, positions: this.#positions?.take() });
   }
 
   // --- records ---
@@ -362,7 +431,7 @@ export class ConsumeStream {
     this.#chunks ??= this.#chunksOf(current);
     const next = this.#chunks.next();
     if (next.done === true) this.#endMessage(current);
-    else this.#write(next.value);
+    else this.#write(current.reading, next.value);
     return true;
   }
 
@@ -374,17 +443,20 @@ export class ConsumeStream {
     return consumedRecords(wanted, batches, { checkCrcs: this.#log.isRouted });
   }
 
-  #write({ records }: ConsumedChunk): void {
+  #write(reading: Reading, { records }: ConsumedChunk): void {
     const wanted = records.length > this.#left ? records.slice(0, this.#left) : records;
     this.#left -= wanted.length;
     this.#log.consumed(this.#request.topic, wanted.length);
-    this.#isBlocked = !this.#stream.write({ records: wanted, partitions: NOBODY_NAMED });
+    reading.clientPosition = (wanted.at(-1)?.offset ?? -1) + 1;
+    this.#send(wanted, NOBODY_NAMED);
     if (this.#left === 0) this.#finish(undefined);
   }
 
   #endMessage({ reading, batches, nextOffset, release }: Fetched): void {
     this.#fetched.shift();
     this.#chunks = undefined;
+    const reached = Math.min(nextOffset, reading.extent?.until ?? Infinity);
+    if (reached > reading.clientPosition) this.#moveClient(reading, reached);
     if (!reading.isDone && nextOffset >= (reading.extent?.until ?? Infinity)) this.#endReading(reading);
     release?.();
     if (!this.#isOver && batches.length > 0) this.#reads.grant(batches.length);
@@ -425,6 +497,8 @@ export class ConsumeStream {
   #finish(error: BarnabasError | undefined): void {
     if (this.#isOver) return;
     if (error !== undefined) this.#log.failed(this.#request.topic, error);
+    // A call without records has no message, unless the same request would start elsewhere next time.
+    else if (this.#positions?.hasReported === true || this.#isFromLatest) this.#reportPositions();
     this.#close();
     this.#stream.end(error);
   }
@@ -440,6 +514,7 @@ export class ConsumeStream {
     this.#stopWatching();
     this.#retryTimer?.cancel();
     this.#lastWait?.cancel();
+    this.#positionsTimer?.cancel();
     this.#reads.close();
     this.#fetched.length = 0;
   }
