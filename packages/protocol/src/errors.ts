@@ -82,6 +82,8 @@ export interface ErrorMessage {
   conflict?: AppendConflict | undefined;
   /** The fact `registryCode` of errors of SchemaService. */
   registryCode?: number | undefined;
+  /** From the error table, for clients that have no copy of it. */
+  retriable?: boolean | undefined;
 }
 
 /** A server of an earlier version says no more than the code and its text. */
@@ -118,10 +120,17 @@ function factsOf({ currentLeader, conflict, registryCode }: ReceivedError): Fact
 
 /** An error to send. */
 export function errorToProto(error: BarnabasError): ErrorMessage {
-  const { code, message, facts } = error;
+  const { code, message, facts, retriable } = error;
   const own = facts?.['registryCode'];
   const registryCode = typeof own === 'number' ? { registryCode: own } : {};
-  return { code, message, currentLeader: currentLeaderOf(error), conflict: conflictOf(error), ...registryCode };
+  return {
+    code,
+    message,
+    currentLeader: currentLeaderOf(error),
+    conflict: conflictOf(error),
+    ...registryCode,
+    retriable,
+  };
 }
 
 /** What stood in the way of a conditional append; undefined for every error but APPEND_CONFLICT. */

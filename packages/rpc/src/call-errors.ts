@@ -14,6 +14,14 @@ export function callerGone(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'the caller has cancelled the call or is gone');
 }
 
+export function peerSilent(silentMs: number): BarnabasError {
+  return new BarnabasError(
+    'NETWORK_EXCEPTION',
+    `no message or heartbeat has arrived on the stream for ${silentMs} ms: open the stream again`,
+    { silentMs },
+  );
+}
+
 export function deadlinePassed(): BarnabasError {
   return new BarnabasError('REQUEST_TIMED_OUT', 'the deadline of the call has passed; it may have taken effect');
 }

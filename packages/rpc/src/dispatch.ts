@@ -82,19 +82,21 @@ export class Route {
         method: this.name,
       });
     };
-    const refuse = (error: unknown) => {
-      stream.end(this.classify(error));
-      // The stream needs a listener, or what the caller still sends would wait for ever.
-      if (!stream.handled) stream.handle({ onMessage() {}, onClose() {} });
-    };
     try {
       const isKnown = admission?.admit(() => context.headers.get('authorization'));
       const admitted = isKnown === undefined ? this.#admit(context) : isKnown.then(() => this.#admit(context));
-      if (admitted instanceof Promise) admitted.then(run).catch(refuse);
+      if (admitted instanceof Promise) admitted.then(run).catch((error: unknown) => this.reject(stream, error));
       else run(admitted);
     } catch (error) {
-      refuse(error);
+      this.reject(stream, error);
     }
+  }
+
+  /** Fails a stream that its handler may not have seen. */
+  reject(stream: StreamEnd<unknown, unknown>, error: unknown): void {
+    stream.end(this.classify(error));
+    // Without a listener, messages that the caller still sends would never be read.
+    if (!stream.handled) stream.handle({ onMessage() {}, onClose() {} });
   }
 
   readonly classify = (error: unknown): BarnabasError => {

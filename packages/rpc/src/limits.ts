@@ -68,6 +68,11 @@ export interface ClientLimits extends Limits {
    * (Kafka's socket.connection.setup.timeout.ms). Default 10,000.
    */
   readonly connectTimeoutMs: number;
+  /**
+   * The heartbeat interval to ask for on streams of the public API. A stream fails with NETWORK_EXCEPTION after three
+   * intervals of silence. Default 10,000.
+   */
+  readonly heartbeatIntervalMs: number;
 }
 
 const CALL_DEFAULTS: Limits = {
@@ -92,6 +97,7 @@ const CLIENT_DEFAULTS: ClientLimits = {
   flowControlWindowBytes: 4 * MiB,
   maxStreamsPerConnection: 100,
   connectTimeoutMs: 10_000,
+  heartbeatIntervalMs: 10_000,
 };
 
 /** HTTP/2 windows and gRPC's message length are 31 and 32 bits wide. */

@@ -100,6 +100,11 @@ export interface MessageStream<In, Out> {
   ping?(): Promise<void>;
   /** Bytes written and not yet handed to the operating system, as far as the transport knows. */
   readonly bufferedBytes: number;
+  /**
+   * On a client: the bytes that may still be written before a proxy resets the stream for its total size. The caller
+   * continues on a new stream before they are used up. Absent or infinite if no such limit is known.
+   */
+  readonly remainingBytes?: number;
 }
 
 /** The sending end of a server stream. */

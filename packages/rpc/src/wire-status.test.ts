@@ -11,6 +11,7 @@ describe('errors as statuses', () => {
     const status = toWireStatus(new BarnabasError(name, 'why'));
     expect(Status[status.code]).toBe(ERRORS[name].status);
     expect(status.metadata.get(ERROR_CODE_TRAILER)).toEqual([name]);
+    expect(status.metadata.get('barnabas-retriable')).toEqual([String(ERRORS[name].retriable)]);
     const back = fromWireStatus(status);
     expect(back.errorName).toBe(name);
     expect(back.message).toBe('why');
@@ -59,11 +60,22 @@ describe('errors as statuses', () => {
     [Status.INTERNAL, 'Received RST_STREAM with code 2', 'NETWORK_EXCEPTION'],
     [Status.INTERNAL, 'Write error: write after end', 'NETWORK_EXCEPTION'],
     [Status.UNAVAILABLE, '', 'NETWORK_EXCEPTION'],
+    [Status.UNKNOWN, 'Received HTTP status code 200', 'NETWORK_EXCEPTION'],
+    [Status.UNKNOWN, 'Received HTTP status code 408', 'NETWORK_EXCEPTION'],
+    [Status.UNKNOWN, 'Received HTTP status code 413', 'MESSAGE_TOO_LARGE'],
+    [Status.UNKNOWN, 'Received HTTP status code 500', 'NETWORK_EXCEPTION'],
+    [Status.UNAVAILABLE, 'Received HTTP status code 502', 'NETWORK_EXCEPTION'],
+    [Status.UNIMPLEMENTED, 'Received HTTP status code 404', 'UNSUPPORTED_VERSION'],
     [Status.DATA_LOSS, '', 'KAFKA_STORAGE_ERROR'],
     [Status.UNAUTHENTICATED, '', 'SASL_AUTHENTICATION_FAILED'],
     [99 as Status, 'from the future', 'UNKNOWN_SERVER_ERROR'],
   ])('a status %s without details (%s) means %s', (code, details, name) => {
     expect(fromWireStatus({ code, details, metadata: new Metadata() }).errorName).toBe(name);
+  });
+
+  test('HTTP 413 on a stream is retriable, and names the setting of the proxy', () => {
+    const error = fromWireStatus({ code: Status.UNKNOWN, details: 'Received HTTP status code 413' }, 'stream');
+    expect([error.retriable, error.message]).toEqual([true, expect.stringContaining('client_max_body_size')]);
   });
 
   test('the trailer alone is enough when a proxy dropped the details', () => {

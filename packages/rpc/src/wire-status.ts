@@ -3,7 +3,7 @@
  * BarnabasError. Written down for client authors in docs/protocols/wire.md.
  *
  * A status made by Barnabas carries `grpc-status-details-bin` (google.rpc.Status with one
- * barnabas.v1.Error) and the error's name in `barnabas-error-code`. A status without them comes from
+ * barnabas.v1.Error) and the trailers `barnabas-error-code` and `barnabas-retriable`. A status without them comes from
  * grpc-js, a proxy or the network, and is mapped by its code. THROTTLING_QUOTA_EXCEEDED has a google.rpc.RetryInfo too:
  * without it clients by gRPC's conventions, such as those of OpenTelemetry, take RESOURCE_EXHAUSTED for final.
  */
@@ -19,6 +19,7 @@ export interface WireStatus {
 }
 
 export const ERROR_CODE_TRAILER = 'barnabas-error-code';
+const RETRIABLE_TRAILER = 'barnabas-retriable';
 const DETAILS_TRAILER = 'grpc-status-details-bin';
 const TYPE_URL = 'type.googleapis.com/barnabas.v1.Error';
 const RETRY_INFO_URL = 'type.googleapis.com/google.rpc.RetryInfo';
@@ -33,11 +34,14 @@ export function toWireStatus(error: BarnabasError): WireStatus {
   const code = Status[error.status];
   const metadata = new Metadata();
   metadata.set(ERROR_CODE_TRAILER, error.errorName);
+  metadata.set(RETRIABLE_TRAILER, String(error.retriable));
   metadata.set(DETAILS_TRAILER, encodeDetails(code, { ...errorToProto(error), message: text }));
   return { code, details: text, metadata };
 }
 
-export function fromWireStatus(status: { code: Status; details: string; metadata?: Metadata }): BarnabasError {
+type ReceivedStatus = Pick<WireStatus, 'code' | 'details'> & { readonly metadata?: Metadata };
+
+export function fromWireStatus(status: ReceivedStatus, kind: 'unary' | 'stream' = 'unary'): BarnabasError {
   const details = status.metadata?.get(DETAILS_TRAILER)[0];
   if (Buffer.isBuffer(details)) {
     const error = decodeDetails(details);
@@ -45,10 +49,43 @@ export function fromWireStatus(status: { code: Status; details: string; metadata
   }
   const name = status.metadata?.get(ERROR_CODE_TRAILER)[0];
   if (typeof name === 'string' && isErrorName(name)) return new BarnabasError(name, status.details);
+  const httpStatus = httpStatusOf(status.details);
+  if (httpStatus !== undefined) return proxyError(httpStatus, status.code, kind);
   const mapped = nameOfStatus(status.code, status.details);
   return new BarnabasError(mapped, connectionFault(status.details) || ERRORS[mapped].meaning, {
     status: Status[status.code] ?? status.code,
   });
+}
+
+/** The stream was cut by something in between, perhaps for its size: the connection is intact and no server has answered. */
+export function isProxyReset({ code, details, metadata }: ReceivedStatus): boolean {
+  if ((metadata?.get(ERROR_CODE_TRAILER).length ?? 0) > 0) return false;
+  const isReset = code === Status.INTERNAL && details.startsWith('Received RST_STREAM');
+  return isReset || httpStatusOf(details) === 413;
+}
+
+/** A node always responds with HTTP 200, so any other status is a proxy's. */
+function httpStatusOf(details: string): number | undefined {
+  const [, status = '200'] = /^Received HTTP status code (\d+)/.exec(details) ?? [];
+  return status === '200' ? undefined : Number(status);
+}
+
+function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'): BarnabasError {
+  const error = (name: ErrorName, advice: string): BarnabasError =>
+    new BarnabasError(name, `a proxy responded with HTTP ${httpStatus}: ${advice} (docs/proxies.md)`, {
+      status: Status[code] ?? code,
+      httpStatus,
+    });
+  if (httpStatus === 413) {
+    const advice =
+      'the request exceeds its size limit; raise client_max_body_size (nginx) or proxy-body-size (ingress-nginx)';
+    // On a stream the limit applies to the sum of all requests, so a new stream helps.
+    return error(kind === 'stream' ? 'NETWORK_EXCEPTION' : 'MESSAGE_TOO_LARGE', advice);
+  }
+  if (httpStatus === 408 || httpStatus === 429 || httpStatus >= 500) {
+    return error('NETWORK_EXCEPTION', 'the call timed out or reached no gateway; check the gateways and retry');
+  }
+  return error(nameOfStatus(code, ''), 'check that it accepts this client and routes gRPC to the gateways');
 }
 
 /** Of what grpc-js says of a connection that it could not make, the part that says why: `connect ECONNREFUSED 127.0.0.1:7600`. */
@@ -56,6 +93,9 @@ function connectionFault(details: string): string {
   const [, why] = /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/.exec(details) ?? [];
   return why ?? details;
 }
+
+/** grpc-js' texts for a stream that was reset, or that ended without trailers: no server has answered. */
+const BROKEN_STREAM = /^(Received RST_STREAM|Write error: |No status information|Received HTTP status code 200)/;
 
 /** What a status that Barnabas did not make means. */
 function nameOfStatus(code: Status, details: string): ErrorName {
@@ -86,10 +126,9 @@ function nameOfStatus(code: Status, details: string): ErrorName {
     case Status.DATA_LOSS:
       return 'KAFKA_STORAGE_ERROR';
     case Status.INTERNAL:
-      // Made up by the transport, when a stream ends without a status or while it is written to: no server answered.
-      return /^(Received RST_STREAM|Write error: )/.test(details) ? 'NETWORK_EXCEPTION' : 'UNKNOWN_SERVER_ERROR';
-    case Status.OK:
     case Status.UNKNOWN:
+      return BROKEN_STREAM.test(details) ? 'NETWORK_EXCEPTION' : 'UNKNOWN_SERVER_ERROR';
+    case Status.OK:
       return 'UNKNOWN_SERVER_ERROR';
     default:
       return 'UNKNOWN_SERVER_ERROR';

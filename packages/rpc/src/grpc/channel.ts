@@ -14,8 +14,10 @@ import { fromWireStatus } from '../wire-status.js';
 import { RenewableChannelCredentials } from '../tls/credentials.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
-import { CONNECT_TIMEOUT_OPTION, isRefusedUnseen, limitConnecting } from './insides.js';
+import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
+import { CONNECT_TIMEOUT_OPTION, isRefusedUnseen, tuneClients } from './insides.js';
 import './quiet.js';
+import { ServerProfile } from './server-profile.js';
 
 /** PEM files' contents. */
 export interface ClientTls {
@@ -30,6 +32,7 @@ export interface ClientTls {
 
 export class GrpcChannel {
   readonly #client: Client;
+  readonly #server = new ServerProfile(() => performance.now());
   #openStreams = 0;
   #isClosed = false;
 
@@ -39,7 +42,7 @@ export class GrpcChannel {
     private readonly limits: ClientLimits,
     private readonly onStreamOver: () => void = () => {},
   ) {
-    limitConnecting();
+    tuneClients();
     this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls));
   }
 
@@ -88,14 +91,18 @@ export class GrpcChannel {
   /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot even start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> {
     const path = `/${call.name}`;
+    const metadata = metadataOf(call);
+    if (hasHeartbeats(call.name) && call.headers[HEARTBEAT_HEADER] === undefined) {
+      metadata.set(HEARTBEAT_HEADER, String(this.limits.heartbeatIntervalMs));
+    }
     const grpcCall = call.method.requestStream
-      ? this.#client.makeBidiStreamRequest<Buffer, Buffer>(path, asBytes, asBytes, metadataOf(call), deadlineOf(call))
+      ? this.#client.makeBidiStreamRequest<Buffer, Buffer>(path, asBytes, asBytes, metadata, deadlineOf(call))
       : this.#client.makeServerStreamRequest<Buffer, Buffer>(
           path,
           asBytes,
           asBytes,
           encodeMessage(call.method.requestType, request, this.limits.maxMessageBytes),
-          metadataOf(call),
+          metadata,
           deadlineOf(call),
         );
     this.#openStreams += 1;
@@ -104,8 +111,14 @@ export class GrpcChannel {
       this.onStreamOver();
     });
     const onAbort = () => stream.cancel();
-    const stream = new GrpcClientStream(grpcCall, call.method, call.name, this.limits, call.classify, () =>
-      call.signal?.removeEventListener('abort', onAbort),
+    const stream = new GrpcClientStream(
+      grpcCall,
+      call.method,
+      call.name,
+      this.limits,
+      call.classify,
+      this.#server,
+      () => call.signal?.removeEventListener('abort', onAbort),
     );
     if (call.signal?.aborted === true) onAbort();
     else call.signal?.addEventListener('abort', onAbort, { once: true });

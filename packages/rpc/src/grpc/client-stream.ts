@@ -4,14 +4,16 @@
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import { status as Status } from '@grpc/grpc-js';
-import type { ClientDuplexStream, ClientReadableStream, StatusObject } from '@grpc/grpc-js';
+import type { ClientDuplexStream, ClientReadableStream, Metadata, StatusObject } from '@grpc/grpc-js';
 import { cancelledHere } from '../call-errors.js';
 import { decodeResponse, encodeMessage } from '../codec.js';
-import type { Limits } from '../limits.js';
+import type { ClientLimits } from '../limits.js';
 import type { Classify } from '../stream-end.js';
 import type { MethodDefinition } from '../types.js';
-import { fromWireStatus } from '../wire-status.js';
+import { fromWireStatus, isProxyReset } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';
+import { hasHeartbeats, HEARTBEAT_BYTES, HEARTBEAT_HEADER, MISSED_INTERVALS, parseInterval } from './heartbeats.js';
+import type { ServerProfile } from './server-profile.js';
 
 type ClientCall = ClientDuplexStream<Buffer, Buffer> | ClientReadableStream<Buffer>;
 
@@ -23,8 +25,9 @@ export class GrpcClientStream extends GrpcStream {
     private readonly call: ClientCall,
     method: MethodDefinition<unknown, unknown>,
     name: string,
-    limits: Limits,
+    limits: ClientLimits,
     classify: Classify,
+    private readonly server: ServerProfile,
     private readonly onOver: () => void,
   ) {
     super(
@@ -33,6 +36,7 @@ export class GrpcClientStream extends GrpcStream {
         writable: method.requestStream ? (call as ClientDuplexStream<Buffer, Buffer>) : undefined,
         encode: (message) => encodeMessage(method.requestType, message, limits.maxMessageBytes),
         decode: (bytes) => decodeResponse(method.responseType, bytes, name),
+        hasHeartbeats: hasHeartbeats(name),
       },
       limits,
       classify,
@@ -40,8 +44,36 @@ export class GrpcClientStream extends GrpcStream {
     // The same news comes as `status`; without a listener an error event would end the process.
     call.on('error', () => {});
     call.once('status', (status: StatusObject) => {
-      if (status.code !== Status.OK) this.#close(this.#failure ?? fromWireStatus(status));
+      // The messages that are still buffered can be read without the server.
+      this.heartbeats?.stop();
+      if (status.code === Status.OK) return;
+      if (this.#failure === undefined && isProxyReset(status)) server.wasReset(this.writtenBytes);
+      this.#close(this.#failure ?? fromWireStatus(status, 'stream'));
     });
+    if (!hasHeartbeats(name)) return;
+    call.once('metadata', (headers: Metadata) => this.#onHeaders(headers));
+    if (server.sendsHeartbeats) this.#expectHeartbeats(limits.heartbeatIntervalMs, undefined);
+  }
+
+  get remainingBytes(): number {
+    return this.server.maxStreamBytes - this.writtenBytes;
+  }
+
+  /** An older server does not return the interval. It sends no heartbeats, and rejects those of a client. */
+  #onHeaders(headers: Metadata): void {
+    const intervalMs = parseInterval(String(headers.get(HEARTBEAT_HEADER)[0])) ?? 0;
+    this.server.responded(String(headers.get('server')[0]));
+    this.server.sendsHeartbeats = intervalMs > 0;
+    this.#expectHeartbeats(intervalMs, HEARTBEAT_BYTES);
+  }
+
+  #expectHeartbeats(intervalMs: number, ownHeartbeat: Buffer | undefined): void {
+    this.startHeartbeats(intervalMs, { next: () => ownHeartbeat });
+    this.heartbeats?.watch(MISSED_INTERVALS * intervalMs);
+  }
+
+  protected giveUp(error: BarnabasError): void {
+    this.breakOff(error);
   }
 
   cancel(): void {

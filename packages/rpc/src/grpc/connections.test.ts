@@ -2,9 +2,12 @@
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { EventEmitter, once } from 'node:events';
+import http2 from 'node:http2';
 import type { ServerHttp2Session } from 'node:http2';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import { ListenerAdmission, REVIEW_MS } from '../admission.js';
 import type { Authenticator, ListenerIdentity } from '../admission.js';
 import { NODE_HEADERS } from '../caller.js';
@@ -12,10 +15,10 @@ import type { Caller } from '../caller.js';
 import { createConnector } from '../connector.js';
 import type { ConnectorOptions } from '../connector.js';
 import type { ConnectionAge } from '../limits.js';
-import { service } from '../role.js';
+import { refuseAll, service } from '../role.js';
 import { Ear, record, TestDefinition, text } from '../test-kit/index.js';
 import type { StreamEnd } from '../stream-end.js';
-import type { Connector, RunningServer } from '../types.js';
+import type { Connector, MessageStream, RunningServer } from '../types.js';
 import { ConnectionLife } from './connection-life.js';
 import { serve } from './server.js';
 import type { ServeOptions } from './server.js';
@@ -106,6 +109,32 @@ test('a connection of the greatest age ends, no call fails by it, and streams en
   let calls = 0;
   while (!isOver || calls < 50) expect(text(await client.ask(record(`${calls}`)))).toBe(`${calls++}`);
   expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+});
+
+test('pings are answered during the grace period, so keepalive does not end its streams', async () => {
+  const echoAfterPing = (stream: MessageStream<v1.Record, v1.Record>) =>
+    stream.handle({
+      onMessage: (message) =>
+        void stream.ping?.().then(
+          () => stream.write(message),
+          () => stream.cancel(),
+        ),
+      onClose() {},
+    });
+  const services = [service(TestDefinition, { ...refuseAll(TestDefinition), chat: echoAfterPing })];
+  const connected = jest.spyOn(http2, 'connect');
+  const chat = new Ear((await start({ services, connectionAge: { maxAgeMs: 500, maxAgeGraceMs: 600_000 } })).chat());
+  chat.stream.write(record('before'));
+  await chat.until(() => chat.messages.length === 1);
+  const session = connected.mock.results[0]?.value as http2.ClientHttp2Session;
+  connected.mockRestore();
+  if (!session.closed) await once(session, 'goaway');
+  await nextTurn();
+  expect(session.closed).toBe(true);
+  expect(await new Promise((resolve) => session.ping(resolve))).toBeNull();
+  chat.stream.write(record('after'));
+  await chat.until(() => chat.messages.length === 2 || chat.events.includes('close'));
+  expect(chat.messages.map(text)).toEqual(['before', 'after']);
 });
 
 describe('the life of a connection', () => {

@@ -1,6 +1,6 @@
 /**
  * What both ends of a stream over grpc-js share: bytes counted until the operating system has them,
- * and reading that really stops when paused.
+ * reading that really stops when paused, and heartbeats (heartbeats.ts).
  *
  * Invariants:
  *   GS1  bufferedBytes is the sum of the messages whose write has not been called back; a client's
@@ -10,12 +10,15 @@
  *   GS4  messages are delivered for some milliseconds of a turn of the event loop, then the next stream's
  *        turn comes, and what was written leaves the process
  */
+import { systemTimers } from '@barnabas/common/system';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Duplex, Readable, Writable } from 'node:stream';
-import { readsTooSlowly } from '../call-errors.js';
+import { peerSilent, readsTooSlowly } from '../call-errors.js';
 import type { Limits } from '../limits.js';
 import { StreamEnd } from '../stream-end.js';
 import type { Classify } from '../stream-end.js';
+import { HeartbeatTimer, isHeartbeat } from './heartbeats.js';
+import type { HeartbeatSource } from './heartbeats.js';
 
 /** The streams of grpc-js as Node sees them; a server stream's client end cannot write, its server end not read. */
 export interface GrpcStreamParts {
@@ -23,10 +26,14 @@ export interface GrpcStreamParts {
   readonly writable: Writable | Duplex | undefined;
   encode(message: unknown): Buffer;
   decode(bytes: Buffer): unknown;
+  /** Incoming messages may be heartbeats, which are discarded. */
+  readonly hasHeartbeats: boolean;
 }
 
 /** Long enough that the turns themselves cost nothing, short against what a client waits for. */
 const TURN_MS = 5;
+/** A compression flag and a length. */
+const MESSAGE_PREFIX_BYTES = 5;
 
 /**
  * How long one turn of the event loop goes on handing messages to handlers. A socket brings hundreds of
@@ -61,6 +68,8 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   /** Until the next turn. */
   #yielding = false;
   #readWhenResumed: (() => void) | undefined;
+  #writtenBytes = 0;
+  protected heartbeats: HeartbeatTimer | undefined;
 
   protected constructor(
     private readonly parts: GrpcStreamParts,
@@ -75,10 +84,46 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     return this.#buffered;
   }
 
+  /** All messages written so far, with gRPC's prefixes: what a proxy counts as the body. */
+  protected get writtenBytes(): number {
+    return this.#writtenBytes;
+  }
+
+  /** This end has sent its status, or has half-closed. */
+  protected get isEnded(): boolean {
+    return this.#ended;
+  }
+
+  /** A message has arrived, before it is delivered or discarded. */
+  protected onArrival(_isHeartbeat: boolean): void {}
+
+  /** The other end has stopped sending heartbeats. `finish` follows. */
+  protected abstract giveUp(error: BarnabasError): void;
   /** Sends the status, or half-closes; whatever was written goes first. */
   protected abstract sendEnd(error: BarnabasError | undefined): void;
   /** Gives the stream up because its peer does not read. `finish` follows. */
   protected abstract abandon(error: BarnabasError): void;
+
+  /** Replaces an earlier interval. With 0 there are no heartbeats. */
+  protected startHeartbeats(intervalMs: number, source: HeartbeatSource): void {
+    this.heartbeats?.stop();
+    this.heartbeats = undefined;
+    if (intervalMs === 0 || this.over) return;
+    this.heartbeats = new HeartbeatTimer(systemTimers, intervalMs, {
+      onIdle: () => {
+        // Behind messages that still wait, a heartbeat would only use memory.
+        const bytes = this.#buffered === 0 && this.#isWritable ? source.next() : undefined;
+        if (bytes !== undefined) this.send(bytes);
+      },
+      isListening: () => this.handled && !this.#paused && this.parts.readable?.readableEnded === false,
+      onSilent: (silentMs) => this.giveUp(peerSilent(silentMs)),
+    });
+  }
+
+  protected override finish(error: BarnabasError | undefined): void {
+    this.heartbeats?.stop();
+    super.finish(error);
+  }
 
   protected begin(): void {
     const { readable } = this.parts;
@@ -93,8 +138,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   }
 
   write(message: unknown): boolean {
-    const { writable } = this.parts;
-    if (writable === undefined || this.over || this.muted || this.#ended) return true;
+    if (!this.#isWritable) return true;
     let bytes: Buffer;
     try {
       bytes = this.parts.encode(message);
@@ -102,9 +146,19 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
       this.breakOff(this.classify(error));
       return true;
     }
+    return this.send(bytes);
+  }
+
+  get #isWritable(): boolean {
+    return this.parts.writable !== undefined && !this.over && !this.muted && !this.#ended;
+  }
+
+  protected send(bytes: Buffer): boolean {
     const size = bytes.byteLength;
     this.#buffered += size;
-    writable.write(bytes, () => this.#written(size));
+    this.#writtenBytes += MESSAGE_PREFIX_BYTES + size;
+    this.heartbeats?.sent();
+    this.parts.writable?.write(bytes, () => this.#written(size));
     if (this.#buffered > this.limits.maxBufferedBytes && this.#buffered > size) {
       this.abandon(readsTooSlowly(this.#buffered, this.limits.maxBufferedBytes));
       return true;
@@ -145,7 +199,10 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
       this.breakOff(this.classify(error));
       return;
     }
-    this.receive(message);
+    const isDiscarded = this.parts.hasHeartbeats && isHeartbeat(message);
+    this.heartbeats?.received();
+    this.onArrival(isDiscarded);
+    if (!isDiscarded) this.receive(message);
     if (turn.isOver) this.#yield();
   }
 

@@ -12,6 +12,8 @@
  *   http2Server.listen                       names `::`, which a machine without IPv6 refuses
  *   tcpConnect                              has no time-out: a server whose machine is gone would hold a channel
  *                                            for the two minutes that the kernel tries to connect
+ *   createSession, session.closed            Node fails every ping after a GOAWAY, and grpc-js then drops the connection
+ *                                            with its streams, long before their grace period is over
  *   session.close                            tryShutdown counts on being called back by each session
  */
 import { InvariantError } from '@barnabas/common';
@@ -72,6 +74,7 @@ export function tuneServer(
       sessions.add(session);
       session.once('close', () => sessions.delete(session));
       tellOfEveryClose(session);
+      allowPingsWhileDraining(session);
       session.setLocalWindowSize(limits.connectionWindowBytes);
       new ConnectionLife(session, age);
     });
@@ -106,6 +109,20 @@ function tellOfEveryClose(session: ServerHttp2Session): void {
   };
 }
 
+/** HTTP/2 allows pings after a GOAWAY, and a connection that drains for minutes needs them. Node checks only `closed`. */
+function allowPingsWhileDraining(session: Http2Session): void {
+  const ping = session.ping.bind(session) as (...parameters: unknown[]) => boolean;
+  session.ping = (...parameters: unknown[]) => {
+    if (!session.closed) return ping(...parameters);
+    Object.defineProperty(session, 'closed', { value: false, configurable: true });
+    try {
+      return ping(...parameters);
+    } finally {
+      Reflect.deleteProperty(session, 'closed');
+    }
+  };
+}
+
 /** One for all streams of a connection that ask at once: Node has room for ten on their way. */
 const pings = new WeakMap<Http2Session, Promise<void>>();
 
@@ -130,7 +147,6 @@ export function pingPeer(call: object): Promise<void> {
 export async function isHalfClosed(call: object): Promise<boolean> {
   const stream = streamOf(call);
   const earlier = stream.session && pings.get(stream.session);
-  // A connection that is ending in good order takes no pings.
   await earlier?.catch(() => {});
   if (!stream.closed) await pingPeer(call).catch(() => {});
   // The answer overtakes a reset that is sent with it.
@@ -143,24 +159,38 @@ export const CONNECT_TIMEOUT_OPTION = 'barnabas.connect_timeout_ms';
 
 interface ConnectorInsides {
   tcpConnect(address: TcpSocketConnectOpts, options: Readonly<Record<string, unknown>>): Promise<Socket>;
+  createSession(
+    socket: unknown,
+    address: unknown,
+    options: Readonly<Record<string, unknown>>,
+  ): Promise<{ readonly session: Http2Session }>;
 }
 
-/** Gives channels with CONNECT_TIMEOUT_OPTION that time-out; all others of this process stay as they are. Calling it again does nothing. */
-export function limitConnecting(): void {
-  if (isConnectingLimited) return;
-  isConnectingLimited = true;
+/**
+ * Gives channels with CONNECT_TIMEOUT_OPTION that timeout, and pings after a GOAWAY. Other channels of this process are
+ * not affected. Idempotent.
+ */
+export function tuneClients(): void {
+  if (areClientsTuned) return;
+  areClientsTuned = true;
   const insides = Http2SubchannelConnector.prototype as unknown as ConnectorInsides;
   const original = insides.tcpConnect;
-  if (typeof original !== 'function') {
+  const create = insides.createSession;
+  if (typeof original !== 'function' || typeof create !== 'function') {
     throw new InvariantError('grpc-js has changed inside: packages/rpc/src/grpc/insides.ts must follow it');
   }
   insides.tcpConnect = function tcpConnect(address, options) {
     const timeoutMs = options[CONNECT_TIMEOUT_OPTION];
     return typeof timeoutMs === 'number' ? connectWithin(timeoutMs, address) : original.call(this, address, options);
   };
+  insides.createSession = async function createSession(socket, address, options) {
+    const transport = await create.call(this, socket, address, options);
+    if (CONNECT_TIMEOUT_OPTION in options) allowPingsWhileDraining(transport.session);
+    return transport;
+  };
 }
 
-let isConnectingLimited = false;
+let areClientsTuned = false;
 
 /** The server must connect and say something in time: one whose program hangs is connected by its kernel alone. */
 function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promise<Socket> {

@@ -1,8 +1,12 @@
 /**
- * The server's end of a stream. grpc-js says `cancelled` whenever a call is over, in good order or
- * not; which of the two it was follows from whether everything had been handed over before.
+ * The server's end of a stream: sends the response headers at once, and heartbeats while it is idle.
+ *
+ * grpc-js emits `cancelled` whenever a call is over, cleanly or not. The call ended cleanly if all output was flushed first.
  */
+import { deferred } from '@barnabas/common';
+import type { Deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
+import { Metadata } from '@grpc/grpc-js';
 import type { ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import { brokenOffHere, callerGone, deadlinePassed } from '../call-errors.js';
 import type { Cancellation } from '../call-context.js';
@@ -11,6 +15,14 @@ import type { Route } from '../dispatch.js';
 import type { Limits } from '../limits.js';
 import { toWireStatus } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';
+import {
+  hasHeartbeats,
+  HEARTBEAT_HEADER,
+  MIN_CLIENT_SILENCE_MS,
+  MISSED_INTERVALS,
+  planHeartbeats,
+} from './heartbeats.js';
+import type { HeartbeatPlan } from './heartbeats.js';
 import { isHalfClosed, pingPeer, resetStream } from './insides.js';
 
 type ServerCall = ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buffer, Buffer>;
@@ -18,10 +30,13 @@ type ServerCall = ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buff
 export class GrpcServerStream extends GrpcStream {
   #flushed = false;
   #failure: BarnabasError | undefined;
+  #plan: HeartbeatPlan | undefined;
+  #hasSentHeaders = false;
+  #nextArrival: Deferred<void> | undefined;
 
   constructor(
     private readonly call: ServerCall,
-    route: Route,
+    private readonly route: Route,
     limits: Limits,
     private readonly cancellation: Cancellation,
   ) {
@@ -31,6 +46,7 @@ export class GrpcServerStream extends GrpcStream {
         writable: call,
         encode: (message) => encodeMessage(route.method.responseType, message, limits.maxMessageBytes),
         decode: (bytes) => decodeRequest(route.method.requestType, bytes, route.name),
+        hasHeartbeats: hasHeartbeats(route.name),
       },
       limits,
       route.classify,
@@ -41,8 +57,54 @@ export class GrpcServerStream extends GrpcStream {
     call.once('cancelled', () => this.#onOver());
   }
 
+  /** Call before the handler runs. Throws INVALID_REQUEST for a malformed heartbeat header. */
+  open(): void {
+    const [header] = this.call.metadata.get(HEARTBEAT_HEADER);
+    this.#plan = planHeartbeats(this.route.name, header?.toString());
+    if (this.#plan !== undefined) this.startHeartbeats(this.#plan.intervalMs, this.#plan.source);
+    // After this turn, so that a call that is rejected at once gets only trailers: gRPC libraries retry only those.
+    setImmediate(() => {
+      if (!this.over && !this.muted && !this.isEnded) this.#sendHeaders();
+    });
+  }
+
+  override write(message: unknown): boolean {
+    this.#plan?.source.observe?.(message);
+    return super.write(message);
+  }
+
+  protected override send(bytes: Buffer): boolean {
+    this.#sendHeaders();
+    return super.send(bytes);
+  }
+
+  #sendHeaders(): void {
+    if (this.#hasSentHeaders) return;
+    this.#hasSentHeaders = true;
+    const headers = new Metadata();
+    if (this.#plan !== undefined) headers.set(HEARTBEAT_HEADER, String(this.#plan.intervalMs));
+    this.call.sendMetadata(headers);
+  }
+
+  /** A proxy answers HTTP/2 pings itself, so a client that has missed a heartbeat must send a message. */
   ping(): Promise<void> {
-    return this.over ? Promise.reject(callerGone()) : pingPeer(this.call);
+    if (this.over) return Promise.reject(callerGone());
+    if (this.heartbeats?.isOverdue !== true) return pingPeer(this.call);
+    this.#nextArrival ??= deferred<void>();
+    return this.#nextArrival.promise;
+  }
+
+  protected override onArrival(isHeartbeat: boolean): void {
+    const intervalMs = this.#plan?.intervalMs ?? 0;
+    if (isHeartbeat) this.heartbeats?.watch(Math.max(MISSED_INTERVALS * intervalMs, MIN_CLIENT_SILENCE_MS));
+    this.#nextArrival?.resolve();
+    this.#nextArrival = undefined;
+  }
+
+  /** A status would wait behind the messages that the client has not read. */
+  protected giveUp(error: BarnabasError): void {
+    this.#failure ??= error;
+    this.cancel();
   }
 
   cancel(): void {
@@ -83,6 +145,7 @@ export class GrpcServerStream extends GrpcStream {
   #onOver(): void {
     const error = this.#failure ?? (this.#flushed ? undefined : whyOver(this.call));
     if (error !== undefined) this.cancellation.abort(error);
+    this.#nextArrival?.reject(callerGone());
     this.finish(error);
   }
 }

@@ -207,6 +207,12 @@ function streamHandler(route: Route, { limits, admission }: RouteParts) {
       if (!('request' in call)) return undefined;
       return decodeRequest(route.method.requestType, call.request, route.name);
     };
+    try {
+      stream.open();
+    } catch (error) {
+      route.reject(stream, error);
+      return;
+    }
     const admitted = admissionOf(call, admission);
     route.stream(stream, request, contextOf(call, route, cancellation, admitted), route.isOpen ? undefined : admitted);
   };

@@ -1,0 +1,179 @@
+/** Heartbeats: their timing in virtual time, and the wire as a plain HTTP/2 client sees it. */
+import { once } from 'node:events';
+import { connect, createServer } from 'node:http2';
+import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
+import { VirtualTime } from '@barnabas/common';
+import { v1 } from '@barnabas/protocol';
+import { createConnector } from '../connector.js';
+import { refuseAll, service } from '../role.js';
+import { Ear } from '../test-kit/index.js';
+import type { RunningServer, ServiceDefinition } from '../types.js';
+import {
+  hasHeartbeats,
+  HEARTBEAT_BYTES,
+  HEARTBEAT_HEADER,
+  HeartbeatTimer,
+  isHeartbeat,
+  planHeartbeats,
+} from './heartbeats.js';
+import { serve } from './server.js';
+
+test('every stream of the public API has heartbeats, with the same encoding in both directions', () => {
+  const services = Object.values(v1).filter(
+    (one) => typeof one === 'object' && 'methods' in one,
+  ) as ServiceDefinition[];
+  const streams = services.flatMap(({ fullName, methods }) =>
+    Object.values(methods).flatMap((method) => (method.responseStream ? [{ fullName, ...method }] : [])),
+  );
+  expect(streams.length).toBeGreaterThan(7);
+  const lacking = streams.filter(
+    ({ fullName, name, requestStream, requestType, responseType }) =>
+      !hasHeartbeats(`${fullName}/${name}`) ||
+      !isHeartbeat(responseType.decode(HEARTBEAT_BYTES)) ||
+      (requestStream && !isHeartbeat(requestType.decode(HEARTBEAT_BYTES))),
+  );
+  expect(lacking.map(({ name }) => name)).toEqual(['TransactStream']);
+});
+
+describe('a client that does not know heartbeats', () => {
+  const sourceOf = (method: string) => planHeartbeats(`barnabas.v1.${method}`, undefined)?.source;
+
+  test('gets none where it would take one for the outcome of a write', () => {
+    expect(sourceOf('LogService/ProduceStream')?.next()).toBeUndefined();
+    expect(sourceOf('TransactionService/TransactStream')?.next()).toBeUndefined();
+  });
+
+  test('gets the last state of an open subscription on Fetch', () => {
+    const source = sourceOf('LogService/Fetch');
+    const state = v1.FetchResponse.create({ subscriptionId: 7, nextOffset: 12, highWatermark: 12 });
+    source?.observe?.({ ...state, batches: Buffer.from('batches') });
+    expect(v1.FetchResponse.decode(source?.next() ?? Buffer.alloc(0))).toEqual({ ...state, heartbeat: true });
+    source?.observe?.({ ...state, ended: true });
+    expect(source?.next()).toBeUndefined();
+  });
+
+  test('gets a change of nothing on WatchMetadata', () => {
+    const source = sourceOf('MetadataService/WatchMetadata');
+    const unchanged = v1.WatchMetadataResponse.create({ clusterId: 'c', controllerId: 3, metadataOffset: 9 });
+    source?.observe?.({ ...unchanged, full: true, removedTopics: ['t'] });
+    expect(v1.WatchMetadataResponse.decode(source?.next() ?? Buffer.alloc(0))).toEqual({
+      ...unchanged,
+      heartbeat: true,
+    });
+  });
+});
+
+describe('the timer', () => {
+  function start() {
+    const time = new VirtualTime();
+    const seen = { idle: 0, silent: 0, isListening: true };
+    const timer = new HeartbeatTimer(time, 1_000, {
+      onIdle: () => (seen.idle += 1),
+      isListening: () => seen.isListening,
+      onSilent: () => (seen.silent += 1),
+    });
+    return { time, seen, timer };
+  }
+
+  test('sends once an interval, and not while other messages are sent', () => {
+    const { time, seen, timer } = start();
+    time.advance(3_000);
+    expect(seen.idle).toBe(3);
+    for (let step = 0; step < 10; step++) {
+      timer.sent();
+      time.advance(400);
+    }
+    expect(seen.idle).toBe(3);
+    timer.stop();
+    expect(time.nextDeadline()).toBeUndefined();
+  });
+
+  test('gives up only a watched peer, and only for silence while this end listens', () => {
+    const { time, seen, timer } = start();
+    time.advance(60_000);
+    expect(timer.isOverdue).toBe(false);
+    timer.received();
+    timer.watch(3_000);
+    seen.isListening = false;
+    time.advance(60_000);
+    seen.isListening = true;
+    time.advance(3_000);
+    expect([seen.silent, timer.isOverdue]).toEqual([0, true]);
+    time.advance(500);
+    expect([seen.silent, time.nextDeadline()]).toEqual([1, undefined]);
+  });
+});
+
+describe('on the wire', () => {
+  const FRAME = Buffer.concat([Buffer.from([0, 0, 0, 0, 3]), HEARTBEAT_BYTES]);
+  let server: RunningServer;
+  let session: ClientHttp2Session;
+  let received: v1.FetchRequest[];
+
+  beforeEach(async () => {
+    received = [];
+    const handlers = refuseAll(v1.LogServiceDefinition);
+    server = await serve({
+      listen: { host: '127.0.0.1', port: 0 },
+      services: [
+        service(v1.LogServiceDefinition, {
+          ...handlers,
+          fetch: (stream) =>
+            stream.handle({ onMessage: (one) => received.push(one), onEnd: () => stream.end(), onClose() {} }),
+        }),
+      ],
+    });
+    session = connect(`http://127.0.0.1:${server.port}`);
+  });
+
+  afterEach(async () => {
+    session.destroy();
+    await server.stop(0);
+  });
+
+  async function fetch(headers: Readonly<Record<string, string>>) {
+    const call = { ':method': 'POST', ':path': '/barnabas.v1.LogService/Fetch', 'content-type': 'application/grpc' };
+    const stream = session.request({ ...call, te: 'trailers', ...headers }).on('error', () => {});
+    const [response] = (await once(stream, 'response')) as [IncomingHttpHeaders];
+    return { stream, response };
+  }
+
+  test('response headers come before any message, with the interval in force', async () => {
+    const intervals = [];
+    for (const headers of [{}, { [HEARTBEAT_HEADER]: '1' }, { [HEARTBEAT_HEADER]: '0' }]) {
+      intervals.push((await fetch(headers)).response[HEARTBEAT_HEADER]);
+    }
+    expect(intervals).toEqual(['15000', '500', '0']);
+    expect((await fetch({ [HEARTBEAT_HEADER]: '3s' })).response).toMatchObject({
+      'barnabas-error-code': 'INVALID_REQUEST',
+      'barnabas-retriable': 'false',
+    });
+  });
+
+  test("an idle stream gets heartbeats, and the handler does not see the client's", async () => {
+    const { stream } = await fetch({ [HEARTBEAT_HEADER]: '500' });
+    stream.write(FRAME);
+    expect((await once(stream, 'data'))[0]).toEqual(FRAME);
+    stream.end();
+    expect((await once(stream, 'trailers'))[0]).toMatchObject({ 'grpc-status': '0' });
+    expect(received).toEqual([]);
+  });
+
+  test('our client gives up a server that agreed to heartbeats and sends none', async () => {
+    const frozen = createServer().listen(0, '127.0.0.1');
+    const sent: Buffer[] = [];
+    frozen.on('stream', (stream) => {
+      stream.on('error', () => {}).on('data', (bytes: Buffer) => sent.push(bytes));
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc', [HEARTBEAT_HEADER]: '500' });
+      stream.write(FRAME);
+    });
+    await once(frozen, 'listening');
+    const connector = createConnector();
+    const { port } = frozen.address() as { port: number };
+    const ear = new Ear(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch());
+    expect(await ear.closed).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 1_500 } });
+    expect([ear.messages, sent[0]]).toEqual([[], FRAME]);
+    connector.close();
+    await new Promise((resolve) => frozen.close(resolve));
+  });
+});

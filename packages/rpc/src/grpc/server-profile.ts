@@ -1,0 +1,41 @@
+/**
+ * What a client has learned from earlier streams about the server, or the proxy, at one address.
+ *
+ * nginx treats all requests of a stream as one body and resets the stream at client_max_body_size. It is recognized by
+ * its `server` header. ingress-nginx removes that header, so the limit is also inferred from such a reset.
+ */
+
+const MiB = 1024 * 1024;
+/** The default of nginx and ingress-nginx. */
+const DEFAULT_BODY_BYTES = MiB;
+/** How far a client's writes can be ahead of the proxy's count. */
+const IN_FLIGHT_BYTES = 20 * MiB;
+/** The reset may have had another cause, and short streams cost throughput. */
+const FORGET_AFTER_MS = 600_000;
+
+export class ServerProfile {
+  /** It has agreed to heartbeats before, so a new stream without response headers means that it is frozen. */
+  sendsHeartbeats = false;
+  #isNginx = false;
+  #inferred: { readonly bytes: number; readonly untilMs: number } | undefined;
+
+  constructor(private readonly nowMs: () => number) {}
+
+  /** The bytes that the requests of one stream may have in total. */
+  get maxStreamBytes(): number {
+    if (this.#isNginx) return DEFAULT_BODY_BYTES;
+    return this.#inferred !== undefined && this.nowMs() < this.#inferred.untilMs ? this.#inferred.bytes : Infinity;
+  }
+
+  /** `server`: the response header of that name. */
+  responded(server: string): void {
+    this.#isNginx = /^(nginx|openresty)\b/i.test(server);
+  }
+
+  /** A stream was reset, or rejected with HTTP 413, after this many bytes of requests. */
+  wasReset(writtenBytes: number): void {
+    if (writtenBytes <= DEFAULT_BODY_BYTES) return;
+    const bytes = Math.max(DEFAULT_BODY_BYTES, Math.floor((writtenBytes - IN_FLIGHT_BYTES) / 2));
+    this.#inferred = { bytes, untilMs: this.nowMs() + FORGET_AFTER_MS };
+  }
+}
