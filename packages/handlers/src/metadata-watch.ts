@@ -80,8 +80,10 @@ export class MetadataWatches implements MetadataPublisher {
     const { image } = this.source;
     const { names, listener } = watcher;
     const topics = names === undefined ? allTopics(image) : namedTopics(image, names).map(topicMessage);
+    const removedTopics = [...(names ?? [])].filter((name) => image.topics.named(name) === undefined);
+    const brokers = allBrokers(image, listener);
     watcher.behind = false;
-    this.#send(watcher, { ...this.#message(image), full: true, brokers: allBrokers(image, listener), topics });
+    this.#send(watcher, { ...this.#message(image), full: true, brokers, topics, removedTopics });
   }
 
   #send(watcher: Watcher, message: v1.WatchMetadataResponse): void {

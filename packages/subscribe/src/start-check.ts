@@ -40,13 +40,13 @@ export interface CheckedStart {
 
 /** `topicIdOf`: the id of the topic that has a name now, for positions that say none; empty if it is not known. */
 export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) => string): CheckedStart {
-  const { groupId, topics, pattern, instanceId, rackId, clientId, assignor } = start;
+  const { groupId, topics, pattern, instanceId, rackId, clientId, assignor, memberId = '', incarnation = 0 } = start;
   if (groupId.length < 1 || groupId.length > MAX_ID_LENGTH) {
     throw new BarnabasError('INVALID_GROUP_ID', `group_id has 1 to ${MAX_ID_LENGTH} characters`, {
       length: groupId.length,
     });
   }
-  for (const [name, value] of Object.entries({ instanceId, rackId, clientId, assignor })) {
+  for (const [name, value] of Object.entries({ instanceId, rackId, clientId, assignor, memberId })) {
     if (value.length > MAX_ID_LENGTH) throw invalid(`${snakeCase(name)} has at most ${MAX_ID_LENGTH} characters`);
   }
   checkSubscription(topics, pattern);
@@ -56,6 +56,8 @@ export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) 
   if (autoCommitIntervalMs < ONLY_THE_CLIENT_COMMITS) {
     throw invalid('auto_commit_interval_ms is a time, 0 for 5,000, or -1: only SubscribeCommit commits');
   }
+  if (incarnation < 0)
+    throw invalid(`incarnation is ${incarnation}: use 1 for the first stream, and add 1 for each further one`);
   const resume = start.resume && resumeOf(start.resume, topicIdOf);
   const settings = {
     ...settingsOf(start),
@@ -73,6 +75,7 @@ export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) 
     rebalanceTimeoutMs: settings.maxPollIntervalMs,
     isResumable: true,
     ...(resume && { resume }),
+    ...(memberId !== '' && { joinAs: { memberId, incarnation: incarnation || 1 } }),
   };
   return { membership, settings, isolationLevel: start.isolationLevel, rackId };
 }

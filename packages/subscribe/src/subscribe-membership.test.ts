@@ -108,6 +108,26 @@ describe('a stream that breaks', () => {
     await nodes.leave(again);
   });
 
+  test('before `joined` is replaced by the next stream with the same member id', async () => {
+    const one = nodes.open({ memberId: 'chosen' });
+    await nodes.joined(one);
+    one.stream.cancel();
+    const again = nodes.open({ memberId: 'chosen', incarnation: 2 }, 2);
+    expect(await nodes.until(() => again.positions.size === 4)).toBeLessThan(1_000);
+    expect([again.joined?.memberId, nodes.memberCount()]).toEqual(['chosen', 1]);
+    await nodes.leave(again);
+  });
+
+  test('unnoticed by its node ends there when it is resumed, and takes no partitions from its own client', async () => {
+    const one = nodes.open();
+    await nodes.joined(one);
+    const again = nodes.open({ resume: one.resumption() }, 2);
+    await nodes.pass(20_000);
+    expect([one.error?.errorName, one.of('joined').length]).toEqual(['FENCED_MEMBER_EPOCH', 1]);
+    expect([again.positions.size, again.of('revoked'), nodes.memberCount()]).toEqual([4, [], 1]);
+    await nodes.leave(again);
+  });
+
   test('says nothing to the coordinator', async () => {
     const member = nodes.open();
     await nodes.joined(member);
@@ -223,6 +243,20 @@ test('a node that stops ends its streams at once, and their members live on', as
   await nodes.joined(again);
   expect(again.joined?.memberId).toBe(member.joined?.memberId);
   await nodes.leave(again);
+});
+
+test('a subscribed topic that does not exist is reported once, also after a change', async () => {
+  const member = nodes.open({ topics: ['t', 'typo'] });
+  await nodes.pass(20_000);
+  member.say({ $case: 'change', change: { topics: ['t', 'typo', 'later'], pattern: '' } });
+  await nodes.pass(20_000);
+  const reported = member.of('partitionError').map(({ partitionError }) => partitionError);
+  expect(reported.map(({ topic, error }) => [topic, errorNameOf(error?.code ?? 0), error?.retriable])).toEqual([
+    ['typo', 'UNKNOWN_TOPIC_OR_PARTITION', true],
+    ['later', 'UNKNOWN_TOPIC_OR_PARTITION', true],
+  ]);
+  expect([member.positions.size, member.isOver]).toEqual([4, false]);
+  await nodes.leave(member);
 });
 
 test('a static member leaves for a moment only', async () => {

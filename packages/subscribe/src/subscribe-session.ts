@@ -65,6 +65,7 @@ const MAX_UNREAD = 1_000;
 const FRESH_MS = 1_000;
 /** A commit that is not answered by then is tried again, or its client told. */
 const COMMIT_MS = 30_000;
+const TOPIC_LOOKUP_MS = 1_000;
 
 type Stream = MessageStream<v1.SubscribeRequest, SubscribeOutput>;
 
@@ -82,6 +83,8 @@ export class SubscribeSession {
   readonly #parts: SubscribeParts;
   readonly #onOver: () => void;
   readonly #fetching = new Map<number, FetchSubscription>();
+  /** Subscribed topics that were unknown at the last check: each is reported once. */
+  #missing: ReadonlySet<string> = new Set();
   #running: Running | undefined;
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
@@ -164,6 +167,7 @@ export class SubscribeSession {
     const options = { ...start.membership, clientHost, ...(canAsk && { isThere: () => this.#whenHeard() }) };
     const membership = new Membership(router, options, {
       onJoined: (identity) => this.#input(() => subscription.joined(identity)),
+      onHeard: () => this.#input(() => this.#reportMissingTopics(subscription, membership)),
       onEpoch: ({ memberEpoch }) => this.#input(() => subscription.epochMoved(memberEpoch)),
       onAssigned: (_partitions, committed) =>
         this.#input(() => {
@@ -184,6 +188,20 @@ export class SubscribeSession {
   #tellOutages(subscription: Subscription): void {
     const { view } = this.#parts.router;
     subscription.tellOutages(({ topic, partition }) => outageOf(view, topic, partition));
+  }
+
+  /** Only topics that the coordinator has accepted, so that the client is known to be authorized for them. */
+  #reportMissingTopics(subscription: Subscription, membership: Membership): void {
+    const { view } = this.#parts.router;
+    const unknown = membership.acceptedTopics.filter((topic) => view.topic(topic) === undefined);
+    for (const topic of unknown) {
+      if (this.#missing.has(topic)) continue;
+      view.ensureTopic(topic, { timeoutMs: TOPIC_LOOKUP_MS, allowAutoTopicCreation: false }).catch((error: unknown) => {
+        if (toBarnabasError(error).errorName !== 'UNKNOWN_TOPIC_OR_PARTITION') return;
+        this.#input(() => subscription.topicMissing(topic));
+      });
+    }
+    this.#missing = new Set(unknown);
   }
 
   /** Resolves at once where the client has just been heard of. */

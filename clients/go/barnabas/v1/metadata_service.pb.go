@@ -622,7 +622,7 @@ type WatchMetadataResponse struct {
 	RemovedBrokers []int32 `protobuf:"varint,5,rep,packed,name=removed_brokers,json=removedBrokers,proto3" json:"removed_brokers,omitempty"`
 	// Topics, all or those changed, each whole.
 	Topics []*Topic `protobuf:"bytes,6,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Names of topics that are gone.
+	// Names of topics that were deleted. With `full`: the requested topics that do not exist.
 	RemovedTopics []string `protobuf:"bytes,7,rep,name=removed_topics,json=removedTopics,proto3" json:"removed_topics,omitempty"`
 	// Offset in the metadata log after this message.
 	MetadataOffset int64 `protobuf:"varint,8,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`

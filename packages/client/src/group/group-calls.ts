@@ -17,6 +17,7 @@ import {
 import type { Caller, CallOptions, ServiceClient } from '@barnabas/rpc';
 import { backoffMs, sleep } from '../cluster/backoff.js';
 import type { ClusterRouter, LeaderEndpoint } from '../cluster/cluster-router.js';
+import { coordinatorTopic } from '../cluster/coordinator-topic.js';
 import { isUnreachable } from '../cluster/node-pool.js';
 import { waitsOf } from '../cluster/waits.js';
 import type { WaitNotice } from '../cluster/waits.js';
@@ -151,8 +152,7 @@ export class GroupCalls {
     const { view } = this.#router;
     const leftMs = (): number => Math.max(1, deadlineMs - this.#now());
     if (view.topic(CONSUMER_OFFSETS_TOPIC) === undefined) await this.#find(leftMs());
-    const ensure = { timeoutMs: leftMs(), allowAutoTopicCreation: false };
-    const topic = await view.ensureTopic(CONSUMER_OFFSETS_TOPIC, ensure);
+    const topic = await coordinatorTopic(this.#router, CONSUMER_OFFSETS_TOPIC, leftMs());
     return { topic: CONSUMER_OFFSETS_TOPIC, partition: coordinatorPartition(this.groupId, topic.partitions.length) };
   }
 

@@ -50,6 +50,8 @@ export interface MembershipOptions {
   /** Another node may take the member id over: a node that speaks for a client says true. Default false. */
   readonly isResumable?: boolean;
   readonly resume?: ResumedMember | undefined;
+  /** The identity to join with, where the client has chosen one. Not used with `resume`. */
+  readonly joinAs?: Pick<ResumedMember, 'memberId' | 'incarnation'> | undefined;
   /**
    * Where a node speaks for a client: resolves once the client has been heard of, which may be never. No heartbeat goes
    * before that, so that a session counts from when the client was last there, and not from when this node noticed.
@@ -91,19 +93,22 @@ export class Membership {
   #isDraining = false;
   #isSilent = false;
   #whenLeft: (() => void) | undefined;
+  /** The leave of a fenced member id, until it is answered. */
+  #farewell: Promise<void> | undefined;
 
   constructor(router: ClusterRouter, options: MembershipOptions, listener: MembershipListener) {
     this.#router = router;
     this.#options = options;
     this.#listener = listener;
     this.#calls = new GroupCalls(router, options.groupId);
-    const { instanceId, rebalanceTimeoutMs, topics, pattern, isResumable = false, resume } = options;
+    const { instanceId, rebalanceTimeoutMs, topics, pattern, isResumable = false, resume, joinAs } = options;
     this.#member = new Member({
       instanceId,
       rebalanceTimeoutMs,
       subscription: { topics, pattern },
       isResumable,
       resume,
+      joinAs,
       newMemberId: () => newMemberId(router.environment.random),
     });
     this.#offsets = new MemberOffsets(router, this.#calls, {
@@ -119,6 +124,11 @@ export class Membership {
 
   get identity(): MemberIdentity {
     return this.#member.identity;
+  }
+
+  /** The topic names of the last subscription that the coordinator accepted. */
+  get acceptedTopics(): readonly string[] {
+    return this.#member.acceptedTopics;
   }
 
   /** It has joined, and neither left nor been fenced since. */
@@ -221,7 +231,7 @@ export class Membership {
         this.#breakers.get(effect.id)?.abort();
         return;
       case 'farewell':
-        void this.#say(effect.heartbeat, new AbortController().signal).catch(() => undefined);
+        this.#farewell = this.#sayFarewell(effect.heartbeat);
         return;
       case 'left':
         this.#logLeaving(effect.error);
@@ -273,6 +283,8 @@ export class Membership {
     const breaker = new AbortController();
     this.#breakers.set(id, breaker);
     try {
+      if (this.#farewell !== undefined) await this.#farewell;
+      if (breaker.signal.aborted) return;
       if (this.#options.isThere !== undefined) await this.#whenThere(this.#options.isThere, heartbeat, breaker.signal);
       const answer = toAnswer(await this.#say(heartbeat, breaker.signal));
       this.#step(() => this.#member.answered(id, answer, this.#now()));
@@ -282,6 +294,23 @@ export class Membership {
     } finally {
       this.#breakers.delete(id);
       if (!this.#isSilent) this.#listener.onHeard?.();
+    }
+  }
+
+  /**
+   * The coordinator rejects the leave if the member continues on a later stream. This one is then a leftover of a broken
+   * connection: by joining again it would take partitions from its own client, and nobody would read them.
+   */
+  async #sayFarewell(heartbeat: Heartbeat): Promise<void> {
+    try {
+      await this.#say(heartbeat, new AbortController().signal);
+    } catch (thrown) {
+      const error = toBarnabasError(thrown);
+      if (error.errorName !== 'FENCED_MEMBER_EPOCH' || this.#isSilent) return;
+      this.abandon();
+      this.#listener.onFatal(error);
+    } finally {
+      this.#farewell = undefined;
     }
   }
 

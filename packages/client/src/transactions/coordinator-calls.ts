@@ -8,6 +8,7 @@ import { BarnabasError, TRANSACTION_STATE_TOPIC, coordinatorPartition, errorFrom
 import type { v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
+import { coordinatorTopic } from '../cluster/coordinator-topic.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 
 interface Answer {
@@ -45,7 +46,7 @@ export async function callCoordinator<T extends Answer>(
     if (!error.retriable) throw error;
   }
   const leftMs = Math.max(1, deadlineMs - environment.clock.monotonic());
-  const topic = await view.ensureTopic(name, { timeoutMs: leftMs, allowAutoTopicCreation: false });
+  const topic = await coordinatorTopic(router, name, leftMs);
   const partition = coordinatorPartition(id, topic.partitions.length);
   const [outcome] = await callLeaders<{ topic: string; partition: number }, T>(router, {
     entries: [{ topic: name, partition }],

@@ -44,6 +44,10 @@ export function partitionErrorMessage(partition: IdentifiedPartition | undefined
   };
 }
 
+export function missingTopicMessage(topic: string, error: BarnabasError): ServerMessage {
+  return { $case: 'partitionError', partitionError: { partition: undefined, topic, error: errorToProto(error) } };
+}
+
 export function positionMessage(
   { topic, topicId, partition }: IdentifiedPartition,
   { offset, leaderEpoch, metadata }: Position,

@@ -16,7 +16,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { Assignment } from './assignment.js';
 import { Commits, illegalOffset } from './commits.js';
-import { assignedMessage, joinedMessage, partitionErrorMessage } from './messages.js';
+import { assignedMessage, joinedMessage, missingTopicMessage, partitionErrorMessage } from './messages.js';
 import type { OwnedPartition } from './owned-partition.js';
 import { Reading } from './reading.js';
 import { SessionState } from './session-state.js';
@@ -118,6 +118,13 @@ export class Subscription {
   changeRefused({ errorName, message, facts }: BarnabasError): void {
     const what = `${message}. The subscription is as it was before the change`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
+  }
+
+  /** A subscribed topic does not exist. */
+  topicMissing(topic: string): void {
+    const text = `Topic ${topic} does not exist. Create it or correct its name; this stream waits for it.`;
+    const error = new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text, { topic });
+    if (!this.#hasLeft) this.#state.send(missingTopicMessage(topic, error));
   }
 
   /** The member's epoch has moved, and nothing else. */

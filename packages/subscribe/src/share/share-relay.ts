@@ -128,7 +128,8 @@ export class ShareRelay {
       if (error.errorName === 'NETWORK_EXCEPTION') this.router.reportUnreachable(endpoint);
       else this.router.reportRefusal(endpoint, { topic: SHARE_GROUP_STATE_TOPIC, partition }, error);
     }
-    const isWorthATry = error?.retriable === true && error.errorName !== 'UNKNOWN_TOPIC_OR_PARTITION';
+    const isWorthATry =
+      error?.retriable === true && (error.errorName !== 'UNKNOWN_TOPIC_OR_PARTITION' || this.#hasTopics());
     if (this.#isStarted || !isWorthATry || start === undefined || this.#now() >= this.#deadlineMs) {
       this.#end(error);
       return;
@@ -137,6 +138,14 @@ export class ShareRelay {
     this.#pause()
       .then(() => (this.#isOver ? undefined : this.#connect(start, groupId)))
       .catch((failure: BarnabasError) => this.#end(failure));
+  }
+
+  /** A topic that was just created may be known here before the coordinator knows it. */
+  #hasTopics(): boolean {
+    const request = this.#start?.request;
+    return (
+      request?.$case === 'start' && request.start.topics.every((topic) => this.router.view.topic(topic) !== undefined)
+    );
   }
 
   #end(error: BarnabasError | undefined): void {

@@ -190,6 +190,14 @@ export class ShareRunner implements Runner {
     return member;
   }
 
+  /** Ends the stream of a consumer that has reconnected, which releases its records. */
+  evict(groupId: string, memberId: string): void {
+    const member = this.shard.group(groupId)?.members.get(memberId);
+    if (member === undefined) return;
+    const text = `consumer ${memberId} has been replaced by a later stream`;
+    this.#consumers.get(member)?.end(new BarnabasError('FENCED_MEMBER_EPOCH', text));
+  }
+
   leave(groupId: string, member: ShareMember, isBroken: boolean): void {
     if (!this.#consumers.delete(member)) return;
     // What it has acknowledged comes before what it has not.

@@ -95,6 +95,10 @@ export class ShareSession implements ShareConsumer {
       runner.demand(member, records);
       return;
     }
+    if (request?.$case === 'drain' && this.#running !== undefined) {
+      this.#running.runner.demand(this.#running.member, 0);
+      return;
+    }
     if (request?.$case !== 'acknowledge' || this.#running === undefined) {
       throw new BarnabasError('INVALID_REQUEST', 'a consumer says `start` once, and then acknowledges');
     }
@@ -107,8 +111,9 @@ export class ShareSession implements ShareConsumer {
       });
   }
 
-  async #join({ groupId, topics, maxRecords, settings, onDemand }: v1.ShareStart): Promise<void> {
+  async #join({ groupId, topics, maxRecords, settings, onDemand, replacesMemberId }: v1.ShareStart): Promise<void> {
     const runner = await this.parts.coordinator.runnerFor(groupId);
+    if (replacesMemberId !== undefined) runner.evict(groupId, replacesMemberId);
     const { clientId } = this.context;
     const request = { groupId, topics, maxRecords, settings, onDemand, clientId, memberId: this.#memberId };
     const member = await runner.join(request, this);

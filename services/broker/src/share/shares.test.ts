@@ -221,6 +221,32 @@ test('what a consumer holds goes to others when its lock ends or it leaves', asy
   expect([group.members, group.partitions.map(({ depth }) => depth)]).toEqual([[], [1, 0]]);
 });
 
+test('a consumer that replaces its broken stream gets its records back without waiting for their locks', async () => {
+  const broken = new WireConsumer({ recordLockDurationMs: 600_000 });
+  await send('a');
+  await broken.got(1);
+  const [replacesMemberId = ''] = (await described()).members.map(({ memberId }) => memberId);
+  const again = new WireConsumer({ recordLockDurationMs: 600_000 }, { replacesMemberId });
+  expect(await again.got(1)).toEqual(['a/2']);
+  expect((await broken.recorded.end())?.errorName).toBe('FENCED_MEMBER_EPOCH');
+  await again.close();
+});
+
+test('a draining consumer gets no more records, and still acknowledges those that it holds', async () => {
+  const draining = new WireConsumer();
+  await send('a');
+  await draining.got(1);
+  draining.recorded.stream.write({ request: { $case: 'drain', drain: {} } });
+  expect(await draining.acknowledge(0, RENEW)).toEqual([]);
+  await send('b');
+  const next = new WireConsumer();
+  expect(await next.got(1)).toEqual(['b/1']);
+  expect(await draining.acknowledge(0, ACCEPT)).toEqual([]);
+  expect(draining.records).toHaveLength(1);
+  await draining.close();
+  await next.close();
+});
+
 /** How many replicas in sync the coordinator's log asks for. It has one of two. */
 async function stateNeeds(replicas: number): Promise<void> {
   broker.controller.setConfig(SHARE_GROUP_STATE_TOPIC, 'min.insync.replicas', String(replicas));

@@ -12,6 +12,8 @@ export interface MemberSettings {
   readonly isResumable: boolean;
   /** A membership to go on with. */
   readonly resume: ResumedMember | undefined;
+  /** The identity to join with, where the client has chosen one. Not used with `resume`. */
+  readonly joinAs?: Pick<ResumedMember, 'memberId' | 'incarnation'> | undefined;
   readonly newMemberId: () => string;
 }
 

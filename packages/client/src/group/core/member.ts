@@ -48,8 +48,8 @@ export class Member {
   readonly #partitions: MemberPartitions;
   #phase: Phase = 'idle';
   #memberId: string;
-  #epoch = 0;
-  #incarnation = 1;
+  #epoch: number;
+  #incarnation: number;
   #subscription: GroupSubscription;
   /** The last one that the coordinator has taken. */
   #accepted: GroupSubscription | undefined;
@@ -78,12 +78,11 @@ export class Member {
   constructor(settings: MemberSettings) {
     this.#settings = settings;
     this.#subscription = settings.subscription;
-    const { resume } = settings;
-    this.#memberId = resume?.memberId ?? settings.newMemberId();
+    const { resume, joinAs } = settings;
+    this.#memberId = (resume ?? joinAs)?.memberId ?? settings.newMemberId();
+    this.#incarnation = (resume ?? joinAs)?.incarnation ?? 1;
     this.#partitions = new MemberPartitions(resume?.owned);
-    if (resume === undefined) return;
-    this.#epoch = resume.memberEpoch;
-    this.#incarnation = resume.incarnation;
+    this.#epoch = resume?.memberEpoch ?? 0;
   }
 
   get identity(): MemberIdentity {
@@ -99,6 +98,10 @@ export class Member {
   /** It has joined, and neither left nor been fenced since. */
   get isMember(): boolean {
     return this.#phase === 'member';
+  }
+
+  get acceptedTopics(): readonly string[] {
+    return this.#accepted?.topics ?? [];
   }
 
   get isOver(): boolean {

@@ -132,7 +132,7 @@ export interface WatchMetadataResponse {
   removedBrokers: number[];
   /** Topics, all or those changed, each whole. */
   topics: Topic[];
-  /** Names of topics that are gone. */
+  /** Names of topics that were deleted. With `full`: the requested topics that do not exist. */
   removedTopics: string[];
   /** Offset in the metadata log after this message. */
   metadataOffset: number;
