@@ -266,8 +266,11 @@ type EndTransactionRequest struct {
 	// The producer goes on with the next epoch in the same partitions and groups: they stay registered for it, where it had
 	// something open. See leader_commits of InitTransactionsResponse.
 	KeepsPartitions *bool `protobuf:"varint,5,opt,name=keeps_partitions,json=keepsPartitions,proto3,oneof" json:"keeps_partitions,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// 8 bytes that identify the Transact call that this transaction serves. A commit appends them to committed_requests of
+	// DescribedTransaction. Any other length: INVALID_REQUEST.
+	RequestDigest []byte `protobuf:"bytes,6,opt,name=request_digest,json=requestDigest,proto3,oneof" json:"request_digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EndTransactionRequest) Reset() {
@@ -333,6 +336,13 @@ func (x *EndTransactionRequest) GetKeepsPartitions() bool {
 		return *x.KeepsPartitions
 	}
 	return false
+}
+
+func (x *EndTransactionRequest) GetRequestDigest() []byte {
+	if x != nil {
+		return x.RequestDigest
+	}
+	return nil
 }
 
 // It is decided, and by now mostly visible.
@@ -666,7 +676,13 @@ type TransactRequest struct {
 	Commit bool `protobuf:"varint,5,opt,name=commit,proto3" json:"commit,omitempty"`
 	// Instead of `commit`: everything is written and waits for CompleteTransaction. In the last message. Earlier releases
 	// pass over it, and commit: upgrade all nodes before you use it.
-	Prepare       bool `protobuf:"varint,6,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	Prepare bool `protobuf:"varint,6,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	// Makes the call safe to retry, at any node: if one of the last 64 calls that this transactional id committed had the
+	// same request id, nothing is written and the response has `duplicate`. Use a new id, such as a UUID, for each
+	// transaction. 1 to 255 characters, in the first message, not with `prepare` (INVALID_REQUEST). Absent: a call is a
+	// duplicate only if it has offsets of a group member and equals the last such call that was committed. Earlier releases
+	// ignore the field: upgrade all nodes before you rely on it.
+	RequestId     *string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,6 +757,13 @@ func (x *TransactRequest) GetPrepare() bool {
 		return x.Prepare
 	}
 	return false
+}
+
+func (x *TransactRequest) GetRequestId() string {
+	if x != nil && x.RequestId != nil {
+		return *x.RequestId
+	}
+	return ""
 }
 
 // Records of one topic.
@@ -915,6 +938,8 @@ type TransactResponse struct {
 	Committed bool `protobuf:"varint,1,opt,name=committed,proto3" json:"committed,omitempty"`
 	// Names the prepared transaction to CompleteTransaction, as in PrepareTransactionResponse.
 	PreparedState string `protobuf:"bytes,2,opt,name=prepared_state,json=preparedState,proto3" json:"prepared_state,omitempty"`
+	// True if an earlier attempt of this call was committed, and this one committed nothing. Absent otherwise.
+	Duplicate     *bool `protobuf:"varint,3,opt,name=duplicate,proto3,oneof" json:"duplicate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,6 +986,13 @@ func (x *TransactResponse) GetPreparedState() string {
 		return x.PreparedState
 	}
 	return ""
+}
+
+func (x *TransactResponse) GetDuplicate() bool {
+	if x != nil && x.Duplicate != nil {
+		return *x.Duplicate
+	}
+	return false
 }
 
 // Asks for transactional ids.
@@ -1273,9 +1305,11 @@ type DescribedTransaction struct {
 	// The open transaction is prepared: no time-out ends it.
 	Prepared bool `protobuf:"varint,11,opt,name=prepared,proto3" json:"prepared,omitempty"`
 	// The epoch with which its producer began, as long as that one alone has ended its transactions; absent otherwise.
-	BeganEpoch    *int32 `protobuf:"varint,12,opt,name=began_epoch,json=beganEpoch,proto3,oneof" json:"began_epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BeganEpoch *int32 `protobuf:"varint,12,opt,name=began_epoch,json=beganEpoch,proto3,oneof" json:"began_epoch,omitempty"`
+	// The request_digest of the last 64 commits that had one, concatenated, oldest first. Absent from earlier releases.
+	CommittedRequests []byte `protobuf:"bytes,13,opt,name=committed_requests,json=committedRequests,proto3,oneof" json:"committed_requests,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *DescribedTransaction) Reset() {
@@ -1390,6 +1424,13 @@ func (x *DescribedTransaction) GetBeganEpoch() int32 {
 		return *x.BeganEpoch
 	}
 	return 0
+}
+
+func (x *DescribedTransaction) GetCommittedRequests() []byte {
+	if x != nil {
+		return x.CommittedRequests
+	}
+	return nil
 }
 
 // A partition.
@@ -1825,15 +1866,17 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\x0edirect_commits\x18\x04 \x01(\bH\x00R\rdirectCommits\x88\x01\x01\x12*\n" +
 	"\x0eleader_commits\x18\x05 \x01(\bH\x01R\rleaderCommits\x88\x01\x01B\x11\n" +
 	"\x0f_direct_commitsB\x11\n" +
-	"\x0f_leader_commits\"\xe7\x01\n" +
+	"\x0f_leader_commits\"\xa6\x02\n" +
 	"\x15EndTransactionRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x03 \x01(\x05R\rproducerEpoch\x12\x16\n" +
 	"\x06commit\x18\x04 \x01(\bR\x06commit\x12.\n" +
-	"\x10keeps_partitions\x18\x05 \x01(\bH\x00R\x0fkeepsPartitions\x88\x01\x01B\x13\n" +
-	"\x11_keeps_partitions\"\xb4\x01\n" +
+	"\x10keeps_partitions\x18\x05 \x01(\bH\x00R\x0fkeepsPartitions\x88\x01\x01\x12*\n" +
+	"\x0erequest_digest\x18\x06 \x01(\fH\x01R\rrequestDigest\x88\x01\x01B\x13\n" +
+	"\x11_keeps_partitionsB\x11\n" +
+	"\x0f_request_digest\"\xb4\x01\n" +
 	"\x16EndTransactionResponse\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
@@ -1860,14 +1903,17 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\tcommitted\x18\x01 \x01(\bH\x00R\tcommitted\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05errorB\f\n" +
 	"\n" +
-	"_committed\"\x94\x02\n" +
+	"_committed\"\xc7\x02\n" +
 	"\x0fTransactRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x124\n" +
 	"\x16transaction_timeout_ms\x18\x02 \x01(\x05R\x14transactionTimeoutMs\x126\n" +
 	"\arecords\x18\x03 \x03(\v2\x1c.barnabas.v1.TransactRecordsR\arecords\x126\n" +
 	"\aoffsets\x18\x04 \x03(\v2\x1c.barnabas.v1.TransactOffsetsR\aoffsets\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\bR\x06commit\x12\x18\n" +
-	"\aprepare\x18\x06 \x01(\bR\aprepare\"\x93\x02\n" +
+	"\aprepare\x18\x06 \x01(\bR\aprepare\x12\"\n" +
+	"\n" +
+	"request_id\x18\a \x01(\tH\x00R\trequestId\x88\x01\x01B\r\n" +
+	"\v_request_id\"\x93\x02\n" +
 	"\x0fTransactRecords\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x12-\n" +
@@ -1883,10 +1929,13 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\fmember_epoch\x18\x03 \x01(\x05H\x00R\vmemberEpoch\x88\x01\x01\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x05R\vincarnation\x12<\n" +
 	"\tpositions\x18\x05 \x03(\v2\x1e.barnabas.v1.SubscribePositionR\tpositionsB\x0f\n" +
-	"\r_member_epoch\"W\n" +
+	"\r_member_epoch\"\x88\x01\n" +
 	"\x10TransactResponse\x12\x1c\n" +
 	"\tcommitted\x18\x01 \x01(\bR\tcommitted\x12%\n" +
-	"\x0eprepared_state\x18\x02 \x01(\tR\rpreparedState\"\x9b\x01\n" +
+	"\x0eprepared_state\x18\x02 \x01(\tR\rpreparedState\x12!\n" +
+	"\tduplicate\x18\x03 \x01(\bH\x00R\tduplicate\x88\x01\x01B\f\n" +
+	"\n" +
+	"_duplicate\"\x9b\x01\n" +
 	"\x17ListTransactionsRequest\x125\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x1d.barnabas.v1.TransactionStateR\x06states\x12!\n" +
 	"\fproducer_ids\x18\x02 \x03(\x03R\vproducerIds\x12&\n" +
@@ -1903,7 +1952,7 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"e\n" +
 	"\x1cDescribeTransactionsResponse\x12E\n" +
-	"\ftransactions\x18\x01 \x03(\v2!.barnabas.v1.DescribedTransactionR\ftransactions\"\xfa\x03\n" +
+	"\ftransactions\x18\x01 \x03(\v2!.barnabas.v1.DescribedTransactionR\ftransactions\"\xc5\x04\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x123\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1d.barnabas.v1.TransactionStateR\x05state\x12\x1f\n" +
@@ -1923,8 +1972,10 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	" \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\x1a\n" +
 	"\bprepared\x18\v \x01(\bR\bprepared\x12$\n" +
 	"\vbegan_epoch\x18\f \x01(\x05H\x00R\n" +
-	"beganEpoch\x88\x01\x01B\x0e\n" +
-	"\f_began_epoch\"J\n" +
+	"beganEpoch\x88\x01\x01\x122\n" +
+	"\x12committed_requests\x18\r \x01(\fH\x01R\x11committedRequests\x88\x01\x01B\x0e\n" +
+	"\f_began_epochB\x15\n" +
+	"\x13_committed_requests\"J\n" +
 	"\x14TransactionPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\"]\n" +
@@ -2088,8 +2139,10 @@ func file_barnabas_v1_transaction_service_proto_init() {
 	file_barnabas_v1_transaction_service_proto_msgTypes[3].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[7].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[9].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[11].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -54,13 +54,13 @@ type TransactionServiceClient interface {
 	// open. May be sent again.
 	CompleteTransaction(ctx context.Context, in *CompleteTransactionRequest, opts ...grpc.CallOption) (*CompleteTransactionResponse, error)
 	// A whole transaction in one message, for clients in any language: committed when this succeeds, whatever `commit`
-	// says, unless it is to be prepared. The unary twin of TransactStream.
+	// says, unless it is to be prepared. The unary twin of TransactStream. Safe to retry with a request_id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Transact(ctx context.Context, in *TransactRequest, opts ...grpc.CallOption) (*TransactResponse, error)
 	// One transaction in one stream, for clients in any language: records, offsets, and `commit`. Everything
 	// becomes visible together, or nothing does: a stream that ends or breaks without `commit` is aborted. The call
 	// succeeds once the transaction is committed, and otherwise fails with what went wrong. If it breaks after `commit`
-	// was sent, offsets that were committed with it tell how it ended. Served by gateways and brokers for every
+	// was sent, send it again with the same request_id. Served by gateways and brokers for every
 	// transactional id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
@@ -211,13 +211,13 @@ type TransactionServiceServer interface {
 	// open. May be sent again.
 	CompleteTransaction(context.Context, *CompleteTransactionRequest) (*CompleteTransactionResponse, error)
 	// A whole transaction in one message, for clients in any language: committed when this succeeds, whatever `commit`
-	// says, unless it is to be prepared. The unary twin of TransactStream.
+	// says, unless it is to be prepared. The unary twin of TransactStream. Safe to retry with a request_id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Transact(context.Context, *TransactRequest) (*TransactResponse, error)
 	// One transaction in one stream, for clients in any language: records, offsets, and `commit`. Everything
 	// becomes visible together, or nothing does: a stream that ends or breaks without `commit` is aborted. The call
 	// succeeds once the transaction is committed, and otherwise fails with what went wrong. If it breaks after `commit`
-	// was sent, offsets that were committed with it tell how it ended. Served by gateways and brokers for every
+	// was sent, send it again with the same request_id. Served by gateways and brokers for every
 	// transactional id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME

@@ -258,9 +258,12 @@ export class Producer {
     await sendOffsetsOf(this.#transactional(), this.#router, offsets, group);
   }
 
-  /** Kafka's: rejects, and leaves the transaction to be aborted, where something sent in it could not be written. */
-  async commitTransaction(): Promise<void> {
-    await this.#transactional().commit();
+  /**
+   * Kafka's: rejects, and leaves the transaction to be aborted, where something sent in it could not be written.
+   * `requestDigest` is for nodes that serve Transact: see EndTransactionRequest.
+   */
+  async commitTransaction(options?: { readonly requestDigest?: Buffer | undefined }): Promise<void> {
+    await this.#transactional().commit(options?.requestDigest);
   }
 
   /** Kafka's. */

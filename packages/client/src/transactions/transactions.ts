@@ -113,6 +113,8 @@ export class Transactions {
   #directMs: number | undefined;
   /** That the last transaction had. */
   #lastIdentity: ProducerId | undefined;
+  /** Stored by the coordinator with the commit that is in flight or in doubt. */
+  #requestDigest: Buffer | undefined;
 
   constructor(parts: TransactionsParts) {
     this.#parts = parts;
@@ -254,8 +256,10 @@ export class Transactions {
    * INVALID_TXN_STATE where it has been aborted, by its time-out for example. Any other failure leaves open how it
    * has ended; the next `init` brings it to an end.
    */
-  async commit(): Promise<void> {
+  async commit(requestDigest?: Buffer): Promise<void> {
     if (this.#state !== 'prepared') this.#mustBe('open');
+    this.#requestDigest = requestDigest;
+    if (requestDigest !== undefined) this.#mayBeDirect = false;
     this.#state = 'ending';
     const committing = this.#commit();
     this.#ending = committing.catch(() => undefined);
@@ -391,7 +395,8 @@ export class Transactions {
     }
     const { router, transactionalId, timeoutMs } = this.#parts;
     const keepsPartitions = this.#registersPartitions;
-    const request = { transactionalId, ...(this.#identity as ProducerId), commit, keepsPartitions };
+    const digest = commit && this.#requestDigest !== undefined ? { requestDigest: this.#requestDigest } : {};
+    const request = { transactionalId, ...(this.#identity as ProducerId), commit, keepsPartitions, ...digest };
     try {
       const next = await callTransactionCoordinator(router, transactionalId, timeoutMs, (channel, options) =>
         channel.client(v1.TransactionServiceDefinition).endTransaction(request, options),

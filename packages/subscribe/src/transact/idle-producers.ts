@@ -1,7 +1,6 @@
 /**
- * Producers whose last transaction has ended well, kept for the next one of their transactional id: it need not start
- * a new producer, and one of a single batch costs no more than the batch. Another producer of the id fences them,
- * wherever it is: the next transaction hears that before anything of it is written.
+ * Caches the producer of each transactional id between calls of Transact, so that the next call need not initialize one.
+ * Another producer of the id fences a cached one, which then fails before it can commit anything.
  */
 import type { Producer } from '@barnabas/client';
 import type { Timer, Timers } from '@barnabas/common';
@@ -10,8 +9,13 @@ const IDLE_MS = 60_000;
 /** Each may have a stream to every broker. */
 const MAX_IDLE = 100;
 
-interface Idle {
+export interface CachedProducer {
   readonly producer: Producer;
+  /** Digests of the requests that the id has committed, oldest first; undefined until a call needs them. */
+  readonly committedRequests: Uint8Array | undefined;
+}
+
+interface Idle extends CachedProducer {
   readonly timer: Timer;
 }
 
@@ -21,19 +25,19 @@ export class IdleProducers {
 
   constructor(private readonly timers: Timers) {}
 
-  take(transactionalId: string, timeoutMs: number): Producer | undefined {
+  take(transactionalId: string, timeoutMs: number): CachedProducer | undefined {
     const key = keyOf(transactionalId, timeoutMs);
     const found = this.#idle.get(key);
     this.#idle.delete(key);
     found?.timer.cancel();
-    return found?.producer;
+    return found;
   }
 
-  keep(transactionalId: string, timeoutMs: number, producer: Producer): void {
+  keep(transactionalId: string, timeoutMs: number, cached: CachedProducer): void {
     const key = keyOf(transactionalId, timeoutMs);
     this.#drop(key);
     const timer = this.timers.after(IDLE_MS, () => this.#drop(key));
-    this.#idle.set(key, { producer, timer });
+    this.#idle.set(key, { ...cached, timer });
     const [oldest] = this.#idle.keys();
     if (this.#idle.size > MAX_IDLE && oldest !== undefined) this.#drop(oldest);
   }

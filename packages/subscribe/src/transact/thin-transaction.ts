@@ -1,19 +1,27 @@
 /**
- * A transaction that a node keeps for a client in any language: a transactional producer of its own client,
- * for as long as the transaction lasts, or one that an earlier transaction has left. What is not committed is aborted by
- * `close`.
+ * One transaction that a node runs for a thin client, with a new transactional producer or a cached one. `close` aborts
+ * it unless it is committed or prepared.
+ *
+ * A retry of a committed call writes nothing. A producer reads the committed requests of its id after it has fenced its
+ * predecessors, so its list is complete for as long as it can commit.
  * Protocol: docs/protocols/transactions.md, section 2.
  */
 import { Producer } from '@barnabas/client';
 import type { AppendCondition, OpenTransaction, ProducerRecord } from '@barnabas/client';
+import { callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { assert } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
-import type { ErrorName, v1 } from '@barnabas/protocol';
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import type { ErrorName } from '@barnabas/protocol';
 import type { IdleProducers } from './idle-producers.js';
+import { RequestIdentity } from './request-identity.js';
 
 const DEFAULT_TIMEOUT_MS = 60_000;
-/** What a producer hears when another has begun with its id, or when its id was forgotten. */
+const DESCRIBE_TIMEOUT_MS = 10_000;
+/** Bounds a cached list. The coordinator stores fewer requests. */
+const MAX_CACHED_REQUEST_BYTES = 1_024;
+const DUPLICATE: v1.TransactResponse = { committed: true, preparedState: '', duplicate: true };
+/** The errors of a producer that was fenced, or whose id has expired. */
 const REPLACED: ReadonlySet<ErrorName> = new Set([
   'PRODUCER_FENCED',
   'INVALID_PRODUCER_EPOCH',
@@ -23,35 +31,99 @@ const REPLACED: ReadonlySet<ErrorName> = new Set([
 
 export class ThinTransaction {
   readonly #router: ClusterRouter;
+  readonly #idle: IdleProducers | undefined;
+  #transactionalId = '';
+  #timeoutMs = DEFAULT_TIMEOUT_MS;
+  #identity: RequestIdentity | undefined;
   #producer: Producer | undefined;
   #transaction: OpenTransaction | undefined;
-  readonly #idle: IdleProducers | undefined;
-  #kept: { readonly transactionalId: string; readonly timeoutMs: number } | undefined;
+  #committedRequests: Uint8Array | undefined;
   #isReused = false;
 
-  /** With `idle`, the producer comes from there and goes back, if the transaction is committed. */
+  /** With `idle`, the producer is taken from that cache, and returned to it after a commit. */
   constructor(router: ClusterRouter, idle?: IdleProducers) {
     this.#router = router;
     this.#idle = idle;
   }
 
-  /** Another producer has begun since the last transaction, and nothing of this one was written: it may be done again. */
+  /** Whether the cached producer was fenced and this transaction is certainly not committed, so it can be repeated. */
   wasReplaced(error: unknown): boolean {
     if (!(error instanceof BarnabasError) || !REPLACED.has(error.errorName)) return false;
-    return this.#isReused && (this.#transaction === undefined || this.#producer?.isInTransaction === true);
+    const isUncommitted = this.#transaction === undefined || this.#producer?.isInTransaction === true;
+    return this.#isReused && (isUncommitted || this.#identity?.digest !== undefined);
   }
 
-  /** Does what one message says. Resolves with how that has ended the transaction; undefined: it goes on. */
-  async take({
-    transactionalId,
-    transactionTimeoutMs,
-    records,
-    offsets,
-    commit,
-    prepare,
-  }: v1.TransactRequest): Promise<v1.TransactResponse | undefined> {
-    if (this.#producer === undefined) await this.#begin(transactionalId, transactionTimeoutMs);
-    else if (transactionalId !== '') throw new BarnabasError('INVALID_REQUEST', 'a stream is one transaction');
+  /** Executes one message. Resolves with the response if that ends the transaction, and otherwise with undefined. */
+  async take(message: v1.TransactRequest): Promise<v1.TransactResponse | undefined> {
+    const isFirst = this.#identity === undefined;
+    if (isFirst === (message.transactionalId === '') || (!isFirst && message.requestId !== undefined)) {
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        isFirst
+          ? 'The first message of a transaction must have a transactional_id.'
+          : 'Only the first message of a stream may have a transactional_id or a request_id. Use one stream for each transaction.',
+      );
+    }
+    const identity = (this.#identity ??= new RequestIdentity(message));
+    identity.add(message, isFirst);
+    if (isFirst) await this.#begin(message);
+    if (await this.#isDuplicate(identity)) return message.commit ? DUPLICATE : undefined;
+    try {
+      return await this.#write(message, identity.digest);
+    } catch (error) {
+      // Another node may have committed the call since this producer read its list. That explains a failed condition or
+      // a fenced producer, and the caller must not be told that its transaction failed.
+      if (!(error instanceof BarnabasError) || identity.digest === undefined) throw error;
+      const committed = await this.#readCommittedRequests().catch(() => undefined);
+      if (committed === undefined || !identity.isAmong(committed)) throw error;
+      this.#committedRequests = committed;
+      return message.commit ? DUPLICATE : undefined;
+    }
+  }
+
+  /** Aborts the open transaction, unless it is prepared. */
+  async close(): Promise<void> {
+    await this.#producer?.close(0);
+  }
+
+  async #begin({ transactionalId, transactionTimeoutMs: timeoutMs }: v1.TransactRequest): Promise<void> {
+    const transactionTimeoutMs = timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs;
+    const cached = this.#idle?.take(transactionalId, transactionTimeoutMs);
+    this.#transactionalId = transactionalId;
+    this.#timeoutMs = transactionTimeoutMs;
+    this.#isReused = cached !== undefined;
+    this.#committedRequests = cached?.committedRequests;
+    this.#producer =
+      cached?.producer ?? new Producer(this.#router, { transactionalId, transactionTimeoutMs, lingerMs: 0 });
+    this.#transaction = await this.#producer.transaction();
+  }
+
+  async #isDuplicate(identity: RequestIdentity): Promise<boolean> {
+    if (identity.digest === undefined) return false;
+    this.#committedRequests ??= await this.#readCommittedRequests();
+    if (this.#committedRequests !== undefined) return identity.isAmong(this.#committedRequests);
+    if (!identity.isExplicit) return false;
+    throw new BarnabasError(
+      'UNSUPPORTED_VERSION',
+      `The coordinator of "${this.#transactionalId}" runs a release without request ids. Upgrade all brokers, or omit request_id.`,
+    );
+  }
+
+  /** Undefined if the coordinator runs a release that does not store them. */
+  async #readCommittedRequests(): Promise<Uint8Array | undefined> {
+    const id = this.#transactionalId;
+    const { found } = await callTransactionCoordinator(this.#router, id, DESCRIBE_TIMEOUT_MS, async (channel, call) => {
+      const stub = channel.client(v1.TransactionServiceDefinition);
+      const [described] = (await stub.describeTransactions({ transactionalIds: [id] }, call)).transactions;
+      return { found: described, error: described?.error };
+    });
+    return found?.committedRequests;
+  }
+
+  async #write(
+    { records, offsets, commit, prepare }: v1.TransactRequest,
+    requestDigest: Buffer | undefined,
+  ): Promise<v1.TransactResponse | undefined> {
     const [producer, transaction] = this.#open();
     for (const part of records) {
       for (const [index, record] of part.records.entries()) {
@@ -60,36 +132,24 @@ export class ThinTransaction {
           toRecord(part.topic, part.partition, record),
           index === 0 ? conditionOf(part) : undefined,
         );
-        // The commit says what became of it.
+        // The commit reports a failure.
         sent.catch(() => undefined);
       }
     }
     for (const one of offsets) await commitOffsets(producer, one);
     if (prepare) return { committed: false, preparedState: await transaction.prepare() };
     if (!commit) return undefined;
-    await transaction.commit();
-    if (this.#kept !== undefined) {
-      this.#idle?.keep(this.#kept.transactionalId, this.#kept.timeoutMs, producer);
+    await producer.commitTransaction({ requestDigest });
+    if (this.#idle !== undefined) {
+      const known = this.#committedRequests;
+      const committedRequests =
+        known === undefined || requestDigest === undefined
+          ? known
+          : Buffer.concat([known, requestDigest]).subarray(-MAX_CACHED_REQUEST_BYTES);
+      this.#idle.keep(this.#transactionalId, this.#timeoutMs, { producer, committedRequests });
       this.#producer = undefined;
     }
     return { committed: true, preparedState: '' };
-  }
-
-  /** Aborts what is open, unless it is prepared. */
-  async close(): Promise<void> {
-    await this.#producer?.close(0);
-  }
-
-  async #begin(transactionalId: string, timeoutMs: number): Promise<void> {
-    if (transactionalId === '') {
-      throw new BarnabasError('INVALID_REQUEST', 'the first message of a transaction names its transactional id');
-    }
-    const transactionTimeoutMs = timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs;
-    const left = this.#idle?.take(transactionalId, transactionTimeoutMs);
-    this.#isReused = left !== undefined;
-    this.#producer = left ?? new Producer(this.#router, { transactionalId, transactionTimeoutMs, lingerMs: 0 });
-    if (this.#idle !== undefined) this.#kept = { transactionalId, timeoutMs: transactionTimeoutMs };
-    this.#transaction = await this.#producer.transaction();
   }
 
   #open(): [Producer, OpenTransaction] {

@@ -87,6 +87,68 @@ test('transactions of one partition that follow each other write nothing but the
   expect(await committed()).toEqual([['a', 'b', 'c', 'd', 'e', 'f', 'g'], 5]);
 });
 
+describe('a repeated call', () => {
+  const send = (request: Request) =>
+    broker.connector
+      .channel(BROKER_ADDRESS)
+      .client(v1.TransactionServiceDefinition)
+      .transact(v1.TransactRequest.create({ ...BEGIN, ...request }));
+  const call = (value: string): Request => ({ ...records(value), requestId: value });
+
+  test('commits once, whether the producer is cached or new', async () => {
+    expect((await send(call('a'))).duplicate).toBeUndefined();
+    expect(await send(call('a'))).toMatchObject({ committed: true, duplicate: true });
+    await send(call('b'));
+    await send(call('c'));
+    expect((await send(call('a'))).duplicate).toBe(true);
+    expect((await send(call('c'))).duplicate).toBe(true);
+    expect(await transact({ ...BEGIN, ...call('b') }, records('more'), COMMIT)).toBe(true);
+    expect((await send({ ...call('a'), transactionalId: 'other' })).duplicate).toBeUndefined();
+    expect((await committed())[0]).toEqual(['a', 'b', 'c', 'a']);
+  });
+
+  test('commits once if the first attempt is still in flight', async () => {
+    const responses = await Promise.all([send(call('a')), send(call('a')), send(call('a'))]);
+    expect(responses.map(({ duplicate }) => duplicate)).toEqual([undefined, true, true]);
+    expect((await committed())[0]).toEqual(['a']);
+  });
+
+  test('succeeds if another producer committed it, although its condition no longer holds', async () => {
+    await send(call('a'));
+    const [part] = records('b').records ?? [];
+    const conditional = { requestId: 'b', records: [v1.TransactRecords.create({ ...part, expectedEndOffset: 2 })] };
+    // A stream has its own producer, so the cached one does not learn of this commit.
+    expect(await transact({ ...BEGIN, ...conditional, ...COMMIT })).toBe(true);
+    expect((await send(conditional)).duplicate).toBe(true);
+    expect((await committed())[0]).toEqual(['a', 'b']);
+  });
+
+  test('is executed if the first attempt was aborted', async () => {
+    expect(await transact({ ...BEGIN, ...call('a') })).toBe('INVALID_TXN_STATE');
+    expect((await send(call('a'))).duplicate).toBeUndefined();
+    expect((await committed())[0]).toEqual(['a']);
+  });
+
+  test('is recognized for 64 commits', async () => {
+    for (let n = 0; n <= 64; n++) await send(call(`${n}`));
+    await transact(BEGIN, COMMIT);
+    expect((await send(call('1'))).duplicate).toBe(true);
+    expect((await send(call('0'))).duplicate).toBeUndefined();
+  });
+
+  test('without a request id or a member writes again', async () => {
+    for (const _ of [1, 2]) await send({ ...records('a'), ...offsets(1) });
+    expect((await committed())[0]).toEqual(['a', 'a']);
+  });
+
+  test('needs a valid request id', async () => {
+    for (const request of [{ requestId: '' }, { requestId: 'x'.repeat(256) }, { requestId: 'a', prepare: true }]) {
+      await expect(send(request)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+    }
+    expect(await transact(BEGIN, { requestId: 'late' })).toBe('INVALID_REQUEST');
+  });
+});
+
 test('a prepared transaction waits for the call that completes it', async () => {
   const client = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
   const prepare = async (value: string) => {

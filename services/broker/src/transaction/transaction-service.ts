@@ -211,6 +211,7 @@ async function describe(transactionalId: string, { coordinator }: Transactions):
       partitions,
       prepared,
       groups: allGroups(found),
+      committedRequests: found.committedRequests ?? Buffer.alloc(0),
       state: toState(state),
       coordinatorId: coordinator.nodeId,
       error: undefined,

@@ -10,6 +10,7 @@
  *   T2  the epoch grows with each end and with each producer that begins; only the current epoch adds and ends
  *   T3  the next transaction begins after every part of the one before has been told
  *   T7  where a producer may write without asking, a higher epoch is told before any producer begins with it
+ *   T8  a request digest is stored by the record that decides its commit, and survives later producers of the id
  * The runner tells the parts only of outcomes that are committed in the log, and repeats that until each has answered.
  *
  * That all parts have been told costs no record where the id goes on at once: its next record says it. A coordinator
@@ -80,6 +81,7 @@ export interface EndRequest extends TransactionOf {
   readonly commit: boolean;
   /** See EndTransactionRequest. */
   readonly keepsPartitions: boolean;
+  readonly requestDigest?: Uint8Array | undefined;
 }
 
 /** A decided transaction whose parts must be told. */
@@ -105,6 +107,8 @@ export interface TransactionDescription extends Value {
 export const USED_UP_EPOCH = 32_767;
 export const DEFAULT_TIMEOUT_MS = 60_000;
 const MAX_ID_LENGTH = 255;
+const REQUEST_DIGEST_BYTES = 8;
+const REMEMBERED_REQUESTS = 64;
 /** Before what could not be written is tried again. */
 const RETRY_MS = 500;
 const EXPIRY_CHECK_MS = 3_600_000;
@@ -213,6 +217,7 @@ export class TransactionShard {
       directGroups: [],
       keepsPartitions: false,
       beganEpoch: producerEpoch,
+      committedRequests: current?.committedRequests,
     };
     return {
       records: [{ transactionalId, value }],
@@ -326,7 +331,8 @@ export class TransactionShard {
       const keeps = keepsPartitions && next.producerEpoch < USED_UP_EPOCH;
       const { beganEpoch } = current;
       const kept = { keepsPartitions: keeps, beganEpoch };
-      return { records: [preparing(transactionalId, current, commit, now, kept)], response: next };
+      const decided = commit ? withRequest(current, request.requestDigest) : current;
+      return { records: [preparing(transactionalId, decided, commit, now, kept)], response: next };
     }
     if (isPreparing(current)) throw beingCompleted(transactionalId);
     // Nothing was added. What is late of it must not open the next one: the epoch grows all the same.
@@ -533,6 +539,19 @@ function preparing(
     prepared: false,
   };
   return { transactionalId, value };
+}
+
+/** Remembers a committed request, and forgets the oldest one beyond the limit. */
+function withRequest(current: Value, digest: Uint8Array | undefined): Value {
+  if (digest === undefined) return current;
+  if (digest.length !== REQUEST_DIGEST_BYTES) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `request_digest has ${digest.length} bytes. Send ${REQUEST_DIGEST_BYTES} bytes, or omit it.`,
+    );
+  }
+  const earlier = current.committedRequests?.subarray(-(REMEMBERED_REQUESTS - 1) * REQUEST_DIGEST_BYTES) ?? [];
+  return { ...current, committedRequests: Buffer.from([...earlier, ...digest]) };
 }
 
 /** Kafka's PreparedTxnState as text. */

@@ -91,7 +91,14 @@ export interface EndTransactionRequest {
    * The producer goes on with the next epoch in the same partitions and groups: they stay registered for it, where it had
    * something open. See leader_commits of InitTransactionsResponse.
    */
-  keepsPartitions?: boolean | undefined;
+  keepsPartitions?:
+    | boolean
+    | undefined;
+  /**
+   * 8 bytes that identify the Transact call that this transaction serves. A commit appends them to committed_requests of
+   * DescribedTransaction. Any other length: INVALID_REQUEST.
+   */
+  requestDigest?: Buffer | undefined;
 }
 
 /** It is decided, and by now mostly visible. */
@@ -178,6 +185,14 @@ export interface TransactRequest {
    * pass over it, and commit: upgrade all nodes before you use it.
    */
   prepare: boolean;
+  /**
+   * Makes the call safe to retry, at any node: if one of the last 64 calls that this transactional id committed had the
+   * same request id, nothing is written and the response has `duplicate`. Use a new id, such as a UUID, for each
+   * transaction. 1 to 255 characters, in the first message, not with `prepare` (INVALID_REQUEST). Absent: a call is a
+   * duplicate only if it has offsets of a group member and equals the last such call that was committed. Earlier releases
+   * ignore the field: upgrade all nodes before you rely on it.
+   */
+  requestId?: string | undefined;
 }
 
 /** Records of one topic. */
@@ -223,6 +238,8 @@ export interface TransactResponse {
   committed: boolean;
   /** Names the prepared transaction to CompleteTransaction, as in PrepareTransactionResponse. */
   preparedState: string;
+  /** True if an earlier attempt of this call was committed, and this one committed nothing. Absent otherwise. */
+  duplicate?: boolean | undefined;
 }
 
 /** Asks for transactional ids. */
@@ -294,7 +311,11 @@ export interface DescribedTransaction {
   /** The open transaction is prepared: no time-out ends it. */
   prepared: boolean;
   /** The epoch with which its producer began, as long as that one alone has ended its transactions; absent otherwise. */
-  beganEpoch?: number | undefined;
+  beganEpoch?:
+    | number
+    | undefined;
+  /** The request_digest of the last 64 commits that had one, concatenated, oldest first. Absent from earlier releases. */
+  committedRequests?: Buffer | undefined;
 }
 
 /** A partition. */
@@ -529,7 +550,14 @@ export const InitTransactionsResponse = {
 };
 
 function createBaseEndTransactionRequest(): EndTransactionRequest {
-  return { transactionalId: "", producerId: 0, producerEpoch: 0, commit: false, keepsPartitions: undefined };
+  return {
+    transactionalId: "",
+    producerId: 0,
+    producerEpoch: 0,
+    commit: false,
+    keepsPartitions: undefined,
+    requestDigest: undefined,
+  };
 }
 
 export const EndTransactionRequest = {
@@ -548,6 +576,9 @@ export const EndTransactionRequest = {
     }
     if (message.keepsPartitions !== undefined) {
       writer.uint32(40).bool(message.keepsPartitions);
+    }
+    if (message.requestDigest !== undefined) {
+      writer.uint32(50).bytes(message.requestDigest);
     }
     return writer;
   },
@@ -594,6 +625,13 @@ export const EndTransactionRequest = {
 
           message.keepsPartitions = reader.bool();
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.requestDigest = reader.bytes() as Buffer;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -613,6 +651,7 @@ export const EndTransactionRequest = {
     message.producerEpoch = object.producerEpoch ?? 0;
     message.commit = object.commit ?? false;
     message.keepsPartitions = object.keepsPartitions ?? undefined;
+    message.requestDigest = object.requestDigest ?? undefined;
     return message;
   },
 };
@@ -942,7 +981,15 @@ export const CompleteTransactionResponse = {
 };
 
 function createBaseTransactRequest(): TransactRequest {
-  return { transactionalId: "", transactionTimeoutMs: 0, records: [], offsets: [], commit: false, prepare: false };
+  return {
+    transactionalId: "",
+    transactionTimeoutMs: 0,
+    records: [],
+    offsets: [],
+    commit: false,
+    prepare: false,
+    requestId: undefined,
+  };
 }
 
 export const TransactRequest = {
@@ -964,6 +1011,9 @@ export const TransactRequest = {
     }
     if (message.prepare !== false) {
       writer.uint32(48).bool(message.prepare);
+    }
+    if (message.requestId !== undefined) {
+      writer.uint32(58).string(message.requestId);
     }
     return writer;
   },
@@ -1017,6 +1067,13 @@ export const TransactRequest = {
 
           message.prepare = reader.bool();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.requestId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1037,6 +1094,7 @@ export const TransactRequest = {
     message.offsets = object.offsets?.map((e) => TransactOffsets.fromPartial(e)) || [];
     message.commit = object.commit ?? false;
     message.prepare = object.prepare ?? false;
+    message.requestId = object.requestId ?? undefined;
     return message;
   },
 };
@@ -1220,7 +1278,7 @@ export const TransactOffsets = {
 };
 
 function createBaseTransactResponse(): TransactResponse {
-  return { committed: false, preparedState: "" };
+  return { committed: false, preparedState: "", duplicate: undefined };
 }
 
 export const TransactResponse = {
@@ -1230,6 +1288,9 @@ export const TransactResponse = {
     }
     if (message.preparedState !== "") {
       writer.uint32(18).string(message.preparedState);
+    }
+    if (message.duplicate !== undefined) {
+      writer.uint32(24).bool(message.duplicate);
     }
     return writer;
   },
@@ -1255,6 +1316,13 @@ export const TransactResponse = {
 
           message.preparedState = reader.string();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.duplicate = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1271,6 +1339,7 @@ export const TransactResponse = {
     const message = createBaseTransactResponse();
     message.committed = object.committed ?? false;
     message.preparedState = object.preparedState ?? "";
+    message.duplicate = object.duplicate ?? undefined;
     return message;
   },
 };
@@ -1604,6 +1673,7 @@ function createBaseDescribedTransaction(): DescribedTransaction {
     error: undefined,
     prepared: false,
     beganEpoch: undefined,
+    committedRequests: undefined,
   };
 }
 
@@ -1644,6 +1714,9 @@ export const DescribedTransaction = {
     }
     if (message.beganEpoch !== undefined) {
       writer.uint32(96).int32(message.beganEpoch);
+    }
+    if (message.committedRequests !== undefined) {
+      writer.uint32(106).bytes(message.committedRequests);
     }
     return writer;
   },
@@ -1739,6 +1812,13 @@ export const DescribedTransaction = {
 
           message.beganEpoch = reader.int32();
           continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.committedRequests = reader.bytes() as Buffer;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1765,6 +1845,7 @@ export const DescribedTransaction = {
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     message.prepared = object.prepared ?? false;
     message.beganEpoch = object.beganEpoch ?? undefined;
+    message.committedRequests = object.committedRequests ?? undefined;
     return message;
   },
 };
@@ -2254,7 +2335,7 @@ export const TransactionServiceDefinition = {
     },
     /**
      * A whole transaction in one message, for clients in any language: committed when this succeeds, whatever `commit`
-     * says, unless it is to be prepared. The unary twin of TransactStream.
+     * says, unless it is to be prepared. The unary twin of TransactStream. Safe to retry with a request_id.
      * buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
      */
     transact: {
@@ -2269,7 +2350,7 @@ export const TransactionServiceDefinition = {
      * One transaction in one stream, for clients in any language: records, offsets, and `commit`. Everything
      * becomes visible together, or nothing does: a stream that ends or breaks without `commit` is aborted. The call
      * succeeds once the transaction is committed, and otherwise fails with what went wrong. If it breaks after `commit`
-     * was sent, offsets that were committed with it tell how it ended. Served by gateways and brokers for every
+     * was sent, send it again with the same request_id. Served by gateways and brokers for every
      * transactional id.
      * buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
      * buf:lint:ignore RPC_REQUEST_STANDARD_NAME

@@ -74,7 +74,11 @@ export interface TransactionValue {
    * With which epoch its producer began, for clients that keep it from one transaction to the next (Kafka's before
    * transaction.version 2). Absent: somebody else has ended a transaction since, and the producer is to begin again.
    */
-  beganEpoch?: number | undefined;
+  beganEpoch?:
+    | number
+    | undefined;
+  /** Digests of the last committed Transact calls, 8 bytes each, oldest first. They outlive producers of the id. */
+  committedRequests?: Buffer | undefined;
 }
 
 function createBaseTransactionKey(): TransactionKey {
@@ -138,6 +142,7 @@ function createBaseTransactionValue(): TransactionValue {
     keepsPartitions: false,
     directGroups: [],
     beganEpoch: undefined,
+    committedRequests: undefined,
   };
 }
 
@@ -184,6 +189,9 @@ export const TransactionValue = {
     }
     if (message.beganEpoch !== undefined) {
       writer.uint32(112).int32(message.beganEpoch);
+    }
+    if (message.committedRequests !== undefined) {
+      writer.uint32(122).bytes(message.committedRequests);
     }
     return writer;
   },
@@ -293,6 +301,13 @@ export const TransactionValue = {
 
           message.beganEpoch = reader.int32();
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.committedRequests = reader.bytes() as Buffer;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -321,6 +336,7 @@ export const TransactionValue = {
     message.keepsPartitions = object.keepsPartitions ?? false;
     message.directGroups = object.directGroups?.map((e) => e) || [];
     message.beganEpoch = object.beganEpoch ?? undefined;
+    message.committedRequests = object.committedRequests ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,30 @@
+/** Which calls without a request id count as the same call. */
+import { v1 } from '@barnabas/protocol';
+import { RequestIdentity } from './request-identity.js';
+
+function identify(value: string, memberId: string, offset: number): RequestIdentity {
+  const messages = [
+    v1.TransactRequest.create({ records: [{ topic: 'bills', records: [{ value: Buffer.from(value) }] }] }),
+    v1.TransactRequest.create({ offsets: [{ groupId: 'g', memberId, positions: [{ offset }] }], commit: true }),
+  ];
+  const identity = new RequestIdentity(v1.TransactRequest.create());
+  for (const [index, message] of messages.entries()) identity.add(message, index === 0);
+  return identity;
+}
+
+const committed = (...calls: RequestIdentity[]): Buffer => Buffer.concat(calls.flatMap(({ digest }) => digest ?? []));
+
+test('a call of a member matches the last commit if records and positions are equal', () => {
+  const last = committed(identify('a', 'm', 1));
+  expect(identify('a', 'm', 1).isAmong(last)).toBe(true);
+  expect(identify('b', 'm', 1).isAmong(last)).toBe(false);
+  expect(identify('a', 'm', 2).isAmong(last)).toBe(false);
+});
+
+test('a member that replays earlier records is not deduplicated', () => {
+  expect(identify('a', 'm', 1).isAmong(committed(identify('a', 'm', 1), identify('b', 'm', 2)))).toBe(false);
+});
+
+test('a call without a member has no identity', () => {
+  expect(identify('a', '', 1).digest).toBeUndefined();
+});
