@@ -6,7 +6,7 @@
  * Records whose topic would delete them before their next delivery are written again, too: behind the others of their
  * own topic, to wait there.
  */
-import type { Timer, Timers } from '@barnabas/common';
+import type { Logger, Timer, Timers } from '@barnabas/common';
 import { InvariantError } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { v1 } from '@barnabas/protocol';
@@ -31,6 +31,7 @@ export interface DeadLetterOptions {
   readonly buried: (place: SharePlace, offsets: readonly number[]) => Promise<void>;
   readonly image: () => MetadataImage;
   readonly timers: Timers;
+  readonly logger: Logger;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -51,6 +52,7 @@ export class DeadLetters {
   #isWriting = false;
   #isStopped = false;
   #isDue = false;
+  #isFailing = false;
   #retry: Timer | undefined;
 
   constructor(private readonly options: DeadLetterOptions) {}
@@ -61,8 +63,18 @@ export class DeadLetters {
     if (this.#isWriting || this.#isStopped) return;
     this.#isWriting = true;
     this.#write()
+      .then(() => {
+        this.#isFailing = false;
+      })
       .catch((error: unknown) => {
         if (error instanceof InvariantError) this.options.onFault(error);
+        if (!this.#isFailing && !this.#isStopped) {
+          this.options.logger.warn('Cannot write dead letters; retrying every second', {
+            error,
+            action: 'check that the dead letter topic exists and accepts writes',
+          });
+        }
+        this.#isFailing = true;
         this.#isDue = false;
         if (!this.#isStopped) this.#retry = this.options.timers.after(RETRY_MS, () => this.look());
       })

@@ -5,6 +5,8 @@ import { v1 } from '@barnabas/protocol';
 export class ShareMetrics {
   readonly #delivered: Counter;
   readonly #acknowledged: Counter;
+  readonly #dropped: Counter;
+  readonly #deadLettered: Counter;
 
   constructor(private readonly metrics: Metrics) {
     this.#delivered = metrics.counter({
@@ -16,6 +18,16 @@ export class ShareMetrics {
       help: 'Records that consumers of share groups have acknowledged, by type.',
       labels: ['type'],
     });
+    this.#dropped = metrics.counter({
+      name: 'barnabas_share_records_dropped_total',
+      help: 'Records that share groups without a dead letter topic gave up, by cause: delivery_limit, rejected or expired.',
+      labels: ['cause'],
+    });
+    this.#deadLettered = metrics.counter({
+      name: 'barnabas_share_records_dead_lettered_total',
+      help: 'Records that share groups gave up for their dead letter topics, by cause: delivery_limit, rejected or expired.',
+      labels: ['cause'],
+    });
   }
 
   delivered(records: number): void {
@@ -24,6 +36,10 @@ export class ShareMetrics {
 
   acknowledged(type: v1.AcknowledgeType, records: number): void {
     this.#acknowledged.add(records, { type: (v1.AcknowledgeType[type] ?? '').toLowerCase() });
+  }
+
+  gaveUp(cause: string, isDropped: boolean, records: number): void {
+    (isDropped ? this.#dropped : this.#deadLettered).add(records, { cause });
   }
 
   sample(read: {

@@ -12,7 +12,7 @@
  */
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
-import type { Clock, Timer, Timers } from '@barnabas/common';
+import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -36,6 +36,7 @@ import type {
 } from './core/index.js';
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
+import { reportGivenUp } from './given-up.js';
 import { PartitionReading } from './partition-reading.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
@@ -57,6 +58,7 @@ export interface ShareRunnerOptions {
   readonly image: () => MetadataImage;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly logger: Logger;
   readonly metrics: ShareMetrics;
   readonly whenSure: WhenSure;
   readonly onFault: (fault: Error) => void;
@@ -109,7 +111,13 @@ export class ShareRunner implements Runner {
       longestPauseMs: LONGEST_PAUSE_MS,
       hooks: { written: (records) => this.#written(records) },
     });
-    this.#writes = new SteadyWrites({ runtime: this.#runtime, log, timers, onRetried: () => this.#turnSoon() });
+    this.#writes = new SteadyWrites({
+      runtime: this.#runtime,
+      log,
+      timers,
+      onRetried: () => this.#turnSoon(),
+      onGivenUp: (givenUp) => reportGivenUp(givenUp, options),
+    });
     this.#lookup = new RecordLookup(router);
     this.#deadLetters = new DeadLetters({
       shard,
@@ -120,6 +128,7 @@ export class ShareRunner implements Runner {
       letters: (max) =>
         this.request((shard, _now, newest) => ({ records: [], response: shard.deadLetters(max, newest) })),
       buried: (place, offsets) => this.request((shard) => shard.buried(place, offsets)),
+      logger: options.logger,
       onFault: options.onFault,
     });
   }
@@ -295,7 +304,17 @@ export class ShareRunner implements Runner {
         this.#endsOf([partition], 'earliest'),
         this.#endsOf([partition], 'latest'),
       ]);
-      await this.request((shard) => shard.within(partition.place, start, end));
+      const { startOffset, place } = partition;
+      await this.request((shard) => shard.within(place, start, end));
+      if (start <= startOffset) return;
+      this.options.logger.warn('Share group skipped records that were deleted before it consumed them', {
+        groupId: place.groupId,
+        topic: this.#lookupPlace(partition).topic,
+        partition: place.partition,
+        fromOffset: startOffset,
+        toOffset: start,
+        action: "add consumers, or raise the topic's retention",
+      });
     };
     const again = (): void => {
       this.options.timers.after(RETRY_MS, () => {
@@ -471,7 +490,7 @@ export class ShareRunner implements Runner {
       const [record, deliveryCount = 0] = [records.get(entry.offset), counts.get(entry.offset)];
       const isIts = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
       if (record === undefined || !isIts) return [];
-      partition.renew(entry, lockedUntilMs);
+      partition.sent(entry, lockedUntilMs);
       return [{ record, deliveryCount }];
     });
     if (shared.length === 0) return;

@@ -1,4 +1,6 @@
 /** Share groups over the wire of one broker: what consumers get, again, and no more. */
+import { silentLogger } from '@barnabas/common';
+import type { Logger } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { Recorded, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
@@ -142,6 +144,23 @@ test('a released record is delivered again, and dead with its reason at the limi
     '__dlq.errors.delivery.count': '2',
     '__dlq.errors.message': 'delivered 2 times, and at last: card declined',
   });
+});
+
+test('a record that is dropped at the limit is logged and counted', async () => {
+  const warn = jest.fn();
+  await broker.stop();
+  const logger: Logger = { ...silentLogger, warn, child: () => logger };
+  broker = await TestBroker.start({ config, logger });
+  await broker.topic('orders', 1);
+  const consumer = new WireConsumer({ deliveryCountLimit: 1 });
+  await send('broken');
+  await consumer.got(1);
+  await consumer.acknowledge(0, RELEASE, 'card declined');
+  expect(broker.metrics.total('barnabas_share_records_dropped_total')).toBe(1);
+  expect(warn).toHaveBeenCalledWith(
+    'Share group dropped records: they reached the delivery count limit',
+    expect.objectContaining({ groupId: 'workers', topic: 'orders', offsets: '0', reason: 'card declined' }),
+  );
 });
 
 test('a key waits for its first record, and others go on', async () => {

@@ -4,7 +4,7 @@ import { emptyImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import { FakePartition } from '../group/test-kit/fake-partition.js';
-import { DEFAULT_SHARE_SETTINGS, ShareShard } from './core/index.js';
+import { Backlog, DEFAULT_SHARE_SETTINGS, ShareShard } from './core/index.js';
 import type { ShareRecord } from './core/index.js';
 import type { Entry } from './core/share-partition.js';
 import { SHARE_RECORDS } from './share-runner.js';
@@ -60,6 +60,7 @@ function group() {
     isBlocked: false,
     holdMs: Infinity,
     held: new Set<Entry>(),
+    backlog: new Backlog(),
   };
   shard.group('g')?.members.set('m', member);
   partition?.begin();
@@ -70,7 +71,7 @@ function group() {
     0,
   );
   runtime.decide((asked, now) => asked.dispatch('g', now));
-  for (const entry of member.held) entry.partition.renew(entry, LOCK_MS);
+  for (const entry of member.held) entry.partition.sent(entry, LOCK_MS);
   const acknowledge = (type: v1.AcknowledgeType): Promise<number[]> =>
     writes.request((asked, now) =>
       asked.acknowledge('g', 'm', { topicId: 't', partition: 0, offsets: [0], type, reason: '' }, now),

@@ -15,7 +15,7 @@ import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import type { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Now } from '../coordinator/core/coordinator-shard.js';
 import type { Outcome } from '../coordinator/outcome.js';
-import type { ShareDecision, ShareRecord, ShareShard } from './core/index.js';
+import type { GivenUp, ShareDecision, ShareRecord, ShareShard } from './core/index.js';
 
 type Decide<T> = (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>;
 
@@ -25,6 +25,8 @@ export interface SteadyWritesOptions {
   readonly timers: Timers;
   /** The log may take records again, and has taken all that waited here. */
   readonly onRetried: () => void;
+  /** The log has taken a decision that gives these records up. */
+  readonly onGivenUp?: (givenUp: readonly GivenUp[]) => void;
 }
 
 const RETRY_MS = 250;
@@ -61,7 +63,13 @@ export class SteadyWrites {
   decide<T>(decide: Decide<T>): Outcome<T> | undefined {
     const { runtime, log } = this.options;
     const { logEndOffset } = log;
-    const outcome = runtime.decide(decide);
+    let givenUp: readonly GivenUp[] | undefined;
+    const outcome = runtime.decide((shard, now, image) => {
+      const decision = decide(shard, now, image);
+      givenUp = decision.givenUp;
+      return decision;
+    });
+    if (outcome.kind === 'answer' && givenUp !== undefined) this.options.onGivenUp?.(givenUp);
     // Of a decision that is written in part, the same question would get another answer.
     const isRefused =
       outcome.kind === 'failed' &&

@@ -1,4 +1,5 @@
 /** The coordinator of share groups, pure: see share-shard.ts. */
+export { Backlog } from './backlog.js';
 export { PAGE_RECORDS } from './progress.js';
 export * from './record.js';
 export * from './settings.js';

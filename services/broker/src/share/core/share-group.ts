@@ -4,12 +4,15 @@
  * Records go round: each consumer that has room gets its share of what is ready, from the first of its topics that has
  * any; one that is done with records within milliseconds gets some at once. A consumer has at most `maxRecords` that it
  * has not acknowledged.
+ *
+ * A record that repeatedly ends without an acknowledgement is delivered alone to a consumer that has nothing else, so that
+ * a record that crashes its consumers does not use up the attempts of its neighbours.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { waitsUntilMs } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
-import type { ShareRecord } from './record.js';
+import type { SharePlace, ShareRecord } from './record.js';
 import { retryPauseMs, settingsOf, withConfig } from './settings.js';
 import type { ShareDefaults, ShareSettings, TopicLife } from './settings.js';
 import type { Entry, Holder } from './share-partition.js';
@@ -48,12 +51,32 @@ const LATEST_SHARE = 0.2;
 
 /** How a delivery has ended, if not well. */
 export interface Failure {
-  /** Never to be delivered again. */
-  readonly isFinal: boolean;
+  /** Why it is never to be delivered again; undefined: it is, up to the delivery count limit. */
+  readonly final?: 'rejected' | 'expired' | undefined;
   /** The next delivery waits. */
   readonly pauses: boolean;
   readonly reason: string;
 }
+
+/** Records of one partition that will never be accepted. */
+export interface GivenUp {
+  readonly place: SharePlace;
+  readonly offsets: number[];
+  readonly cause: 'delivery_limit' | 'rejected' | 'expired';
+  /** How the last delivery ended. */
+  readonly reason: string;
+  /** Empty: they are dropped. */
+  readonly deadLetterTopic: string;
+}
+
+/** The result of failed deliveries. */
+export interface Failed {
+  readonly records: ShareRecord[];
+  readonly givenUp: GivenUp[];
+}
+
+/** From this attempt on, or from the last one if that comes earlier, a suspect record is delivered alone. */
+const ISOLATED_ATTEMPT = 3;
 
 export type LifeOf = (topicId: string) => TopicLife;
 
@@ -150,13 +173,15 @@ export class ShareGroup {
   }
 
   /** Gives out what is ready. Records that have expired are given up. */
-  dispatch(now: Now): { readonly deliveries: Delivery[]; readonly records: ShareRecord[] } {
+  dispatch(now: Now): Failed & { readonly deliveries: Delivery[] } {
     const deliveries = new Map<string, Delivery>();
     const expired: Entry[] = [];
     const members = [...this.members.values()];
     const lockedUntilMs = now.monotonicMs + this.settings.recordLockDurationMs;
     this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length;
     const inTurn = [...members.slice(this.#turn), ...members.slice(0, this.#turn)];
+    const isolatedAttempt = Math.min(ISOLATED_ATTEMPT, this.settings.deliveryCountLimit);
+    const hasRoom = (member: ShareMember): boolean => takesMore(member, isolatedAttempt);
     for (let hungry = inTurn.filter(hasRoom); hungry.length > 0; hungry = hungry.filter(hasRoom)) {
       const share = Math.max(1, Math.floor(this.#ready() / hungry.length));
       let taken = 0;
@@ -175,8 +200,8 @@ export class ShareGroup {
     }
     // They go to no consumer, so this is no delivery. Where it cannot be written now, the next dispatch finds them again.
     for (const entry of expired) entry.partition.putBack(entry, now.wallMs);
-    const records = this.fail(expired, { isFinal: true, pauses: false, reason: 'the record has expired' }, now);
-    return { deliveries: [...deliveries.values()], records };
+    const failed = this.fail(expired, { final: 'expired', pauses: false, reason: 'the record has expired' }, now);
+    return { deliveries: [...deliveries.values()], ...failed };
   }
 
   #ready(): number {
@@ -202,24 +227,47 @@ export class ShareGroup {
     return undefined;
   }
 
-  /** Ends deliveries that have failed: the records are tried again, dead, or dropped. */
-  fail(entries: Iterable<Entry>, { isFinal, pauses, reason }: Failure, now: Now): ShareRecord[] {
+  /**
+   * Ends deliveries that their consumers have not acknowledged in time, or never will. Those that a consumer has not
+   * started do not count as attempts.
+   */
+  abandon(entries: readonly Entry[], reason: string, now: Now): Failed {
+    const started: Entry[] = [];
+    for (const entry of entries) {
+      // A consumer that asks for records takes them in order to work on them, as Kafka's does with each poll.
+      const { demand, backlog } = entry.holder as ShareMember;
+      if (entry.isOnItsWay || (demand === Infinity && !backlog.hasStarted(entry))) {
+        entry.partition.putBack(entry, now.wallMs);
+        continue;
+      }
+      entry.isSuspect = true;
+      started.push(entry);
+    }
+    return this.fail(started, { pauses: false, reason }, now);
+  }
+
+  /** Ends deliveries that have failed: the records are retried, moved to the dead letter topic, or dropped. */
+  fail(entries: Iterable<Entry>, { final, pauses, reason }: Failure, now: Now): Failed {
     const { settings } = this;
     const { deliveryCountLimit, deadLetterTopic } = settings;
-    return this.edited(entries, (edit, entry) => {
-      const { offset, deliveries } = entry;
-      const isLast = deliveries >= deliveryCountLimit;
-      if (!isFinal && !isLast) {
+    const givenUp = new Map<SharePartition, GivenUp>();
+    const records = this.edited(entries, (edit, entry) => {
+      const { offset, deliveries, partition } = entry;
+      if (final === undefined && deliveries < deliveryCountLimit) {
         const dueMs = pauses ? now.wallMs + retryPauseMs(settings, deliveries) : 0;
         // A reason and a time: it is to be written behind the others of its topic, and wait there.
         edit.try(offset, { deliveries, dueMs, deadReason: pauses && this.#isGoneBy(entry, dueMs, now) ? reason : '' });
-      } else if (deadLetterTopic === '') {
-        edit.finish(offset);
-      } else {
-        const deadReason = isFinal ? reason : `delivered ${deliveries} times, and at last: ${reason}`;
-        edit.try(offset, { deliveries, dueMs: 0, deadReason });
+        return;
       }
+      const cause = final ?? 'delivery_limit';
+      const known = givenUp.get(partition) ?? { place: partition.place, offsets: [], cause, reason, deadLetterTopic };
+      known.offsets.push(offset);
+      givenUp.set(partition, known);
+      const deadReason = final === undefined ? `delivered ${deliveries} times, and at last: ${reason}` : reason;
+      if (deadLetterTopic === '') edit.finish(offset);
+      else edit.try(offset, { deliveries, dueMs: 0, deadReason });
     });
+    return { records, givenUp: [...givenUp.values()] };
   }
 
   /** Whether retention may delete the record before its next delivery has ended. */
@@ -244,8 +292,12 @@ export class ShareGroup {
   }
 }
 
-function hasRoom({ held, maxRecords, demand, isBlocked }: ShareMember): boolean {
-  return !isBlocked && demand > 0 && held.size < maxRecords;
+function takesMore({ held, maxRecords, demand, isBlocked }: ShareMember, isolatedAttempt: number): boolean {
+  if (isBlocked || demand <= 0 || held.size >= maxRecords) return false;
+  // A consumer on demand is charged for all that it holds, and chooses its own batch size.
+  if (held.size !== 1 || demand !== Infinity) return true;
+  const [only] = held;
+  return !(only?.isSuspect === true && only.deliveries >= isolatedAttempt);
 }
 
 function add(deliveries: Map<string, Delivery>, member: ShareMember, entry: Entry): void {

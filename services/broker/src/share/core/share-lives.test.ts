@@ -6,6 +6,7 @@
 import { SeededRandom } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
+import { Backlog } from './backlog.js';
 import { decodeShareRecord, encodeShareRecord } from './record.js';
 import type { ShareRecord } from './record.js';
 import { DEFAULT_SHARE_SETTINGS } from './settings.js';
@@ -143,6 +144,7 @@ class Life {
       isBlocked: false,
       holdMs: Infinity,
       held: new Set(),
+      backlog: new Backlog(),
     });
   }
 
@@ -209,7 +211,7 @@ class Life {
         // Told to the consumer once all before is committed.
         this.#whenCommitted(() => {
           if (!member.held.has(entry) || entry.deliveries !== deliveries) return;
-          entry.partition.renew(entry, this.#now.monotonicMs + LOCK_MS);
+          entry.partition.sent(entry, this.#now.monotonicMs + LOCK_MS);
           this.#delivered({ memberId: member.memberId, offset, deliveries }, keyHash);
         });
       }

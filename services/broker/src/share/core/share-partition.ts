@@ -15,6 +15,7 @@
  * made again by reading the partition from the start offset on. Memory: 16 bytes for a record that waits for its first
  * delivery, and an entry for each other one between start and read offset.
  */
+import type { Backlog } from './backlog.js';
 import { OffsetIndex } from './offset-index.js';
 import { Progress } from './progress.js';
 import type { SharePlace, ShareRecord } from './record.js';
@@ -38,6 +39,7 @@ export interface ReadRecord {
 export interface Holder {
   /** Records that it has not acknowledged. */
   readonly held: Set<Entry>;
+  readonly backlog: Backlog;
 }
 
 export interface Entry extends ReadRecord {
@@ -53,6 +55,10 @@ export interface Entry extends ReadRecord {
   lockedUntilMs: number;
   /** Acquired, and not sent to its consumer yet: the time of its lock has not begun. */
   isOnItsWay: boolean;
+  /** See backlog.ts. */
+  passedBy: Backlog | undefined;
+  /** Its last counted delivery ended without an acknowledgement: it may crash or hang its consumers. */
+  isSuspect: boolean;
   /** The next record with the same key. */
   next: Entry | undefined;
 }
@@ -207,6 +213,8 @@ export class SharePartition {
       holder: undefined,
       lockedUntilMs: 0,
       isOnItsWay: false,
+      passedBy: undefined,
+      isSuspect: false,
       next: undefined,
     };
     this.#entries.set(entry.offset, entry);
@@ -246,6 +254,7 @@ export class SharePartition {
       entry.deliveries += 1;
       entry.lockedUntilMs = lockedUntilMs;
       entry.isOnItsWay = true;
+      entry.passedBy = undefined;
       this.#locks.set(offset, entry);
       return entry;
     }
@@ -258,7 +267,13 @@ export class SharePartition {
     this.#giveBack(entry, 0, nowMs);
   }
 
-  /** It leaves for its consumer now, or the consumer still works on it. */
+  /** The record is sent to its consumer now, which starts its lock. */
+  sent(entry: Entry, lockedUntilMs: number): void {
+    entry.holder?.backlog.pushed(entry);
+    this.renew(entry, lockedUntilMs);
+  }
+
+  /** The consumer still works on it. */
   renew(entry: Entry, lockedUntilMs: number): void {
     entry.isOnItsWay = false;
     this.prolong(entry, lockedUntilMs);

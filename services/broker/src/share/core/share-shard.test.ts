@@ -1,6 +1,7 @@
 /** Single rules of share groups, where random lives (share-lives.test.ts) would show them too rarely. */
 import { MetadataDelta, emptyImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
+import { Backlog } from './backlog.js';
 import { DEFAULT_SHARE_SETTINGS } from './settings.js';
 import { ShareShard } from './share-shard.js';
 import type { ShareDecision } from './share-shard.js';
@@ -48,6 +49,7 @@ function member(memberId: string, topicIds: readonly string[], maxRecords: numbe
     isBlocked: false,
     holdMs: Infinity,
     held: new Set(),
+    backlog: new Backlog(),
   };
   core.group('g')?.members.set(memberId, made);
   return made;
@@ -272,7 +274,7 @@ test('the time of a lock begins when the record leaves, however long it waits fo
   const at = (locks: number) => ({ ...NOW, monotonicMs: locks * recordLockDurationMs });
   for (const locks of [1, 2, 3]) expect(core.expire(at(locks)).records).toEqual([]);
   const [entry] = core.group('g')?.members.get('m')?.held ?? [];
-  if (entry !== undefined) orders.renew(entry, at(5).monotonicMs);
+  if (entry !== undefined) orders.sent(entry, at(5).monotonicMs);
   expect(core.expire(at(4)).records).toEqual([]);
   expect(core.expire(at(5)).records).toMatchObject([{ type: 'page', value: { tries: [{ deliveries: 1 }] } }]);
 });
@@ -285,4 +287,110 @@ test('a record that has expired counts no delivery, also where that cannot be wr
   core.leave('g', 'm', false, NOW);
   member('other', ['t'], 1);
   expect(core.dispatch('g', NOW).records).toMatchObject(dead);
+});
+
+describe('prefetched records', () => {
+  const LIMIT = 5;
+  const LOCK_MS = 1_000;
+  const { ACCEPT, RENEW } = v1.AcknowledgeType;
+  let now = NOW;
+  let dropped: number[];
+
+  beforeEach(() => {
+    now = NOW;
+    dropped = [];
+    core = new ShareShard({ ...DEFAULT_SHARE_SETTINGS, deliveryCountLimit: LIMIT, recordLockDurationMs: LOCK_MS });
+    write(core.alterOffsets('g', []));
+    partition('t', 10);
+  });
+
+  function apply(decision: ShareDecision<unknown>): void {
+    dropped.push(...(decision.givenUp ?? []).flatMap(({ offsets }) => offsets));
+    write(decision);
+  }
+
+  /** Sends what is ready, and returns the offset and the delivery count of each record. */
+  function push(): [number, number][] {
+    const entries = write(core.dispatch('g', now)).flatMap((delivery) => delivery.entries);
+    for (const entry of entries) entry.partition.sent(entry, now.monotonicMs + LOCK_MS);
+    return entries.map(({ offset, deliveries }) => [offset, deliveries]);
+  }
+
+  function pass(ms: number): void {
+    now = { ...now, monotonicMs: now.monotonicMs + ms };
+    apply(core.expire(now));
+  }
+
+  const answer = (type: v1.AcknowledgeType, offset: number): void =>
+    apply(core.acknowledge('g', 'm', { topicId: 't', partition: 0, offsets: [offset], type, reason: '' }, now));
+  const fresh = (from: number) => Array.from({ length: 10 - from }, (_, index) => [from + index, 1]);
+
+  function pushToSuccessor(): [number, number][] {
+    apply(core.leave('g', 'm', false, now));
+    member('next', ['t'], 10);
+    return push();
+  }
+
+  test('keep their attempts while the consumer renews a long job', () => {
+    member('m', ['t'], 10);
+    for (let round = 0; round < 4 * LIMIT; round++) {
+      push();
+      answer(RENEW, 0);
+      pass(LOCK_MS / 2);
+    }
+    answer(ACCEPT, 0);
+    expect(pushToSuccessor()).toEqual(fresh(1));
+  });
+
+  test('keep their attempts while the consumer hangs, and only its job is dropped', () => {
+    member('m', ['t'], 10);
+    for (let round = 0; round < 4 * LIMIT; round++) {
+      push();
+      pass(LOCK_MS);
+    }
+    expect(dropped).toEqual([0]);
+    expect(pushToSuccessor()).toEqual(fresh(1));
+  });
+
+  test.each(['in order', 'all at once'])('survive a job that crashes a consumer that works %s', (mode) => {
+    const POISON = 4;
+    const accepted: number[] = [];
+    for (let restart = 0; restart < 30 && dropped.length + accepted.length < 10; restart++) {
+      member('m', ['t'], 10);
+      for (let offsets = push().map(([offset]) => offset); offsets.length > 0; offsets = push().map(([at]) => at)) {
+        const crashAt = offsets.indexOf(POISON);
+        const done = crashAt < 0 ? offsets : offsets.slice(0, mode === 'in order' ? crashAt : 0);
+        for (const offset of done) answer(ACCEPT, offset);
+        accepted.push(...done);
+        if (crashAt >= 0) break;
+      }
+      apply(core.leave('g', 'm', true, now));
+    }
+    expect(dropped).toEqual([POISON]);
+    expect(accepted).toEqual([0, 1, 2, 3, 5, 6, 7, 8, 9]);
+  });
+
+  test('are charged once the consumer has answered a later one', () => {
+    member('m', ['t'], 4);
+    push();
+    answer(ACCEPT, 1);
+    pass(LOCK_MS);
+    expect(push().slice(0, 3)).toEqual([
+      [0, 2],
+      [2, 2],
+      [3, 1],
+    ]);
+  });
+
+  test('are all charged if the consumer asked for them', () => {
+    const asking = member('m', ['t'], 10);
+    asking.demand = 2;
+    push();
+    pass(LOCK_MS);
+    asking.demand = 2;
+    expect(push()).toEqual([
+      [0, 2],
+      [1, 2],
+    ]);
+  });
 });

@@ -12,11 +12,12 @@ import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
+import { Backlog } from './backlog.js';
 import type { SharePlace, ShareRecord } from './record.js';
 import { checkLimits, checkSettings, withConfig } from './settings.js';
 import type { ShareDefaults } from './settings.js';
 import { ShareGroup } from './share-group.js';
-import type { Delivery, LifeOf, ShareMember } from './share-group.js';
+import type { Delivery, GivenUp, LifeOf, ShareMember } from './share-group.js';
 import type { Entry, SharePartition } from './share-partition.js';
 import type { Try } from './progress.js';
 import { FORGET, partitionState, recordsOf } from './share-state.js';
@@ -25,6 +26,8 @@ import type { GroupState } from './share-state.js';
 export interface ShareDecision<T> {
   readonly records: readonly ShareRecord[];
   readonly response: T;
+  /** To be reported once `records` are written. */
+  readonly givenUp?: readonly GivenUp[];
 }
 
 export interface JoinRequest {
@@ -172,14 +175,15 @@ export class ShareShard {
       isBlocked: false,
       holdMs: Infinity,
       held: new Set(),
+      backlog: new Backlog(),
     };
     this.#found(groupId).members.set(memberId, member);
     return member;
   }
 
   /**
-   * Records that the consumer has not acknowledged go to others at once. If it has broken off, that counts as a failed
-   * delivery: one of the records may have ended its process.
+   * Records that the consumer has not acknowledged go to others at once. If its stream broke, that counts as a failed
+   * delivery of the records that it had started: one of them may have crashed its process.
    */
   leave(groupId: string, memberId: string, isBroken: boolean, now: Now): ShareDecision<void> {
     const group = this.#groups.get(groupId);
@@ -188,13 +192,11 @@ export class ShareShard {
     // The consumer gets no more records, even if this cannot be written now: then its locks last until their time ends.
     member.isBlocked = true;
     group.members.delete(memberId);
-    for (const entry of member.held) entry.isOnItsWay = false;
     if (!isBroken) {
       for (const entry of [...member.held]) entry.partition.putBack(entry, now.wallMs);
       return { records: [], response: undefined };
     }
-    const failure = { isFinal: false, pauses: false, reason: 'its consumer has broken off' };
-    return { records: group.fail(member.held, failure, now), response: undefined };
+    return { ...group.abandon([...member.held], 'its consumer has broken off', now), response: undefined };
   }
 
   /** Start offsets of partitions that had none. */
@@ -225,8 +227,8 @@ export class ShareShard {
   dispatch(groupId: string, now: Now): ShareDecision<readonly Delivery[]> {
     const group = this.#groups.get(groupId);
     if (group === undefined) return { records: [], response: [] };
-    const { deliveries, records } = group.dispatch(now);
-    return { records, response: deliveries };
+    const { deliveries, records, givenUp } = group.dispatch(now);
+    return { records, givenUp, response: deliveries };
   }
 
   /** Answers with the offsets that are not this consumer's any more. */
@@ -238,6 +240,7 @@ export class ShareShard {
     const refused: number[] = [];
     const entries = new Set<Entry>();
     for (const offset of offsets) {
+      if (partition !== undefined) member?.backlog.answered(partition, offset, type !== v1.AcknowledgeType.RENEW);
       const entry = partition?.find(offset);
       if (entry !== undefined && mayAcknowledge(entry, member, type, group)) entries.add(entry);
       else refused.push(offset);
@@ -256,9 +259,10 @@ export class ShareShard {
       }
       case v1.AcknowledgeType.RELEASE:
       case v1.AcknowledgeType.REJECT: {
-        const isFinal = type === v1.AcknowledgeType.REJECT;
-        const text = reason.slice(0, MAX_REASON_LENGTH) || (isFinal ? 'rejected' : 'released');
-        return answer(group.fail(entries, { isFinal, pauses: true, reason: text }, now));
+        const final = type === v1.AcknowledgeType.REJECT ? 'rejected' : undefined;
+        const text = reason.slice(0, MAX_REASON_LENGTH) || (final ?? 'released');
+        for (const entry of entries) entry.isSuspect = false;
+        return { ...group.fail(entries, { final, pauses: true, reason: text }, now), response: refused };
       }
       default:
         throw new BarnabasError('INVALID_REQUEST', `there is no type of acknowledgement ${type}`);
@@ -289,6 +293,7 @@ export class ShareShard {
    */
   expire(now: Now): ShareDecision<void> {
     const records: ShareRecord[] = [];
+    const givenUp: GivenUp[] = [];
     for (const group of this.#groups.values()) {
       const over = [...group.partitions()].flatMap((partition) => [...partition.endedLocks(now.monotonicMs)]);
       if (over.length === 0) continue;
@@ -297,10 +302,11 @@ export class ShareShard {
       for (const entry of over) {
         if (entry.isOnItsWay) entry.partition.prolong(entry, now.monotonicMs + recordLockDurationMs);
       }
-      const reason = `not acknowledged within ${recordLockDurationMs} ms`;
-      records.push(...group.fail(ended, { isFinal: false, pauses: false, reason }, now));
+      const failed = group.abandon(ended, `not acknowledged within ${recordLockDurationMs} ms`, now);
+      records.push(...failed.records);
+      givenUp.push(...failed.givenUp);
     }
-    return { records, response: undefined };
+    return { records, givenUp, response: undefined };
   }
 
   // --- dead letters ---

@@ -1,0 +1,52 @@
+/**
+ * Infers which of the records that were pushed to a consumer it has started. Only those are charged a delivery attempt
+ * when their lock expires or the stream breaks. The others were merely prefetched.
+ *
+ * Consumers start records in the order in which they receive them. A record is therefore started if it is the oldest
+ * delivery that the consumer has not answered, or if the consumer has answered it or a later one. Deliveries stay in the
+ * backlog after their lock has expired, because the consumer still has them: one that hangs on a record starts no other.
+ */
+
+/** The part of a record's state that a backlog uses. */
+export interface Pushed {
+  readonly partition: object;
+  readonly offset: number;
+  readonly holder: { readonly backlog: Backlog } | undefined;
+  /** The backlog of the consumer that has answered this delivery of the record, or a later record. */
+  passedBy: Backlog | undefined;
+}
+
+/** Bounds the backlog of a consumer that never answers. Records that are pushed beyond it do not count as started. */
+const MAX_DELIVERIES = 30_000;
+
+export class Backlog {
+  /** Unanswered deliveries from `#head` on, oldest first. A record appears once for each time that it was pushed. */
+  #deliveries: Pushed[] = [];
+  #head = 0;
+
+  pushed(entry: Pushed): void {
+    entry.passedBy = undefined;
+    if (this.#deliveries.length - this.#head < MAX_DELIVERIES) this.#deliveries.push(entry);
+  }
+
+  /** The consumer has renewed the record, or with `isDone` sent any other acknowledgement, whether or not it holds it. */
+  answered(partition: { find(offset: number): Pushed | undefined }, offset: number, isDone: boolean): void {
+    if (partition.find(offset)?.passedBy === this) return;
+    const deliveries = this.#deliveries;
+    let at = this.#head;
+    while (at < deliveries.length && (deliveries[at]?.offset !== offset || deliveries[at]?.partition !== partition))
+      at++;
+    if (at === deliveries.length) return;
+    for (const end = isDone ? at + 1 : at; this.#head < end; this.#head++) {
+      const passed = deliveries[this.#head] as Pushed;
+      if (passed.holder?.backlog === this) passed.passedBy = this;
+    }
+    if (this.#head * 2 < deliveries.length) return;
+    this.#deliveries = deliveries.slice(this.#head);
+    this.#head = 0;
+  }
+
+  hasStarted(entry: Pushed): boolean {
+    return this.#deliveries[this.#head] === entry || entry.passedBy === this;
+  }
+}

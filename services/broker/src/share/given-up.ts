@@ -1,0 +1,36 @@
+/** Logs and counts the records that a share group gives up without a consumer having accepted them. */
+import type { Logger } from '@barnabas/common';
+import type { MetadataImage } from '@barnabas/metadata';
+import type { GivenUp } from './core/index.js';
+import type { ShareMetrics } from './share-metrics.js';
+
+export interface GivenUpReporting {
+  readonly logger: Logger;
+  readonly metrics: ShareMetrics;
+  readonly image: () => MetadataImage;
+}
+
+/** Logs one line for each partition of a decision. */
+export function reportGivenUp(all: readonly GivenUp[], { logger, metrics, image }: GivenUpReporting): void {
+  for (const { place, offsets, cause, reason, deadLetterTopic } of all) {
+    const { groupId, topicId, partition } = place;
+    const isDropped = deadLetterTopic === '';
+    metrics.gaveUp(cause, isDropped, offsets.length);
+    const facts = { groupId, topic: image().topics.withId(topicId)?.name ?? topicId, partition, cause, reason };
+    if (!isDropped) {
+      logger.debug('Share group moves records to its dead letter topic', { ...facts, offsets: offsets.join() });
+      continue;
+    }
+    logger.warn(`Share group dropped records: ${CAUSES[cause]}`, {
+      ...facts,
+      offsets: offsets.join(),
+      action: 'to keep such records, give the group a dead letter topic',
+    });
+  }
+}
+
+const CAUSES: Readonly<Record<GivenUp['cause'], string>> = {
+  delivery_limit: 'they reached the delivery count limit',
+  rejected: 'a consumer rejected them',
+  expired: 'they expired before delivery',
+};
