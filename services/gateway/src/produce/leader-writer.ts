@@ -18,6 +18,7 @@ import type { Caller } from '@barnabas/rpc';
 import type { FollowedView } from '@barnabas/subscribe/cluster';
 import { checkNotBehind, checkPartition } from '../cluster/checks.js';
 import type { RecordQueues } from './record-queues.js';
+import { SequenceGaps } from './sequence-gaps.js';
 
 export interface LeaderWriterParts {
   readonly router: ClusterRouter;
@@ -45,6 +46,7 @@ class LeaderWriter implements Writer {
   readonly #senders = new Map<string, PartitionForwarder>();
   /** Topics that are being created: what comes for them waits its turn. */
   readonly #turns = new Map<string, Promise<void>>();
+  #gaps: SequenceGaps | undefined;
 
   constructor(parts: Parts, caller: Caller) {
     this.#parts = parts;
@@ -61,7 +63,7 @@ class LeaderWriter implements Writer {
       checkNotBehind(topic, partition, currentLeaderEpoch);
       const timeoutMs = terms.deadlineMs - this.#parts.clock.monotonic();
       if (terms.transactionalId !== '') {
-        this.#appendInTransaction({ ...entry, partition, traceparent: terms.traceparent }, terms, timeoutMs, receipt);
+        this.#appendInTransaction({ ...entry, partition, traceparent: terms.traceparent }, terms, receipt);
         return;
       }
       this.#sender(topic.name, partition, terms.acks)
@@ -76,21 +78,27 @@ class LeaderWriter implements Writer {
   /** A leader has to hear whose transaction it is: such entries share no request with those of others. */
   #appendInTransaction(
     entry: v1.ProduceEntry & { readonly partition: number },
-    { acks, transactionalId, registersPartitions }: WriteTerms,
-    timeoutMs: number,
+    { acks, transactionalId, registersPartitions, deadlineMs }: WriteTerms,
     receipt: Receipt,
   ): void {
-    callLeaders<typeof entry, v1.ProduceResult>(this.#parts.router, {
-      entries: [entry],
-      timeoutMs,
-      send: async (channel, entries, options) => {
-        const request = { acks, timeoutMs, entries, transactionalId, registersPartitions, requestId: undefined };
-        const forCaller = { ...options, onBehalfOf: this.#caller };
-        return (await channel.client(v1.LogServiceDefinition).produce(request, forCaller)).results;
-      },
-    })
-      .then(([outcome]) => {
+    const { router, clock } = this.#parts;
+    this.#gaps ??= new SequenceGaps({ clock, timers: router.environment.timers });
+    this.#gaps
+      .append(`${entry.topic}/${entry.partition}`, deadlineMs, async () => {
+        const timeoutMs = deadlineMs - clock.monotonic();
+        const [outcome] = await callLeaders<typeof entry, v1.ProduceResult>(router, {
+          entries: [entry],
+          timeoutMs,
+          send: async (channel, entries, options) => {
+            const request = { acks, timeoutMs, entries, transactionalId, registersPartitions, requestId: undefined };
+            const forCaller = { ...options, onBehalfOf: this.#caller };
+            return (await channel.client(v1.LogServiceDefinition).produce(request, forCaller)).results;
+          },
+        });
         if (outcome === undefined || outcome instanceof BarnabasError) throw outcome ?? new Error('no answer');
+        return outcome;
+      })
+      .then((outcome) => {
         const { baseOffset, logAppendTimeMs, logStartOffset } = outcome;
         receipt.answer({ kind: 'appended', baseOffset, logAppendTimeMs, logStartOffset });
       })
