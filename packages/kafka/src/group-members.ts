@@ -85,6 +85,8 @@ export class GroupMembers {
       readonly sessionTimeoutMs: number;
       readonly rebalanceTimeoutMs: number;
       readonly subscription: Subscription;
+      /** The coordinator's assignor that the client needs; empty or absent: any. */
+      readonly assignor?: string;
       /** Whether the client is there still. */
       readonly isOpen: () => boolean;
     },
@@ -99,7 +101,8 @@ export class GroupMembers {
     const member = isNew ? { ...beginning(groupId, clientId, known), instanceId } : known;
     member.sessionTimeoutMs = asked.sessionTimeoutMs;
     const topics = [...subscription.topics];
-    const terms = { rebalanceTimeoutMs, clientId, clientHost, subscription: { topics, pattern: '' } };
+    const { assignor = '' } = asked;
+    const terms = { rebalanceTimeoutMs, clientId, clientHost, assignor, subscription: { topics, pattern: '' } };
     const first = member.next ?? member.applied;
     const isFree = owns(first, subscription.owned);
     if (isFree) this.#apply(member, first);

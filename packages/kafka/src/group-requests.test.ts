@@ -1,6 +1,6 @@
 /** What the clients of groups are told while their coordinator cannot be asked: Java's consumers end after errors they do not know. */
 import { VirtualTime } from '@barnabas/common';
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { CLIENT_REQUESTS } from './client-requests.js';
@@ -56,4 +56,54 @@ test.each<[ErrorName, readonly number[]]>([
   ['GROUP_AUTHORIZATION_FAILED', [REFUSED, REFUSED, REFUSED, REFUSED, REFUSED]],
 ])('%s as JoinGroup, SyncGroup, Heartbeat, OffsetFetch and OffsetCommit tell it', async (error, codes) => {
   expect(await codesOf(error)).toEqual(codes);
+});
+
+describe('JoinGroup of a consumer', () => {
+  /** As kafka-go writes it: version 1, without owned partitions. */
+  const subscription = new KafkaWriter()
+    .int16(1)
+    .array(['orders'], (topic, writer) => void writer.string(topic))
+    .int32(-1)
+    .build();
+
+  /** Returns the error code and the calls that the coordinator got. It rejects what is not in `offered`. */
+  async function join(names: readonly string[], metadata = subscription, offered = ['', 'range']) {
+    const calls: string[] = [];
+    const consumerGroupHeartbeat = async ({ assignor = '', subscription: sent }: v1.ConsumerGroupHeartbeatRequest) => {
+      calls.push(`${assignor}:${sent?.topics.join()}`);
+      if (!offered.includes(assignor)) throw new BarnabasError('UNSUPPORTED_ASSIGNOR', 'not offered');
+      return { memberEpoch: 1 };
+    };
+    const other = async () => {
+      calls.push('self-assigning');
+      throw new BarnabasError('INCONSISTENT_GROUP_PROTOCOL', 'the coordinator assigns');
+    };
+    const known: Record<string, unknown> = { consumerGroupHeartbeat, describeGroups: async () => ({ groups: [] }) };
+    const channel = { client: () => new Proxy(known, { get: (_, name: string) => known[name] ?? other }) };
+    const ports = { ...portsOf('NOT_COORDINATOR'), channel } as unknown as ClientPorts;
+    const protocols = names.map((name) => ({ name, metadata }));
+    const joining = { sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000, protocolType: 'consumer', protocols };
+    const { errorCode = 0 } = await ask(CLIENT_REQUESTS, ports, KEYS.joinGroup, {
+      ...member,
+      memberId: '',
+      ...joining,
+    });
+    return [errorCode, ...calls];
+  }
+
+  test('asks for the range assignor if the client prefers it', async () => {
+    expect(await join(['range', 'cooperative-sticky'])).toEqual([0, 'range:orders']);
+    expect(await join(['cooperative-sticky', 'range'])).toEqual([0, ':orders']);
+  });
+
+  test('lets the client assign if the cluster does not offer range', async () => {
+    expect(await join(['range'], subscription, [''])).toEqual([0, 'range:orders', 'self-assigning', ':orders']);
+  });
+
+  test('never reports an unreadable subscription as retriable', async () => {
+    expect(await join(['range'], Buffer.from([0]))).toEqual([
+      v1.ErrorCode.INCONSISTENT_GROUP_PROTOCOL,
+      'self-assigning',
+    ]);
+  });
 });

@@ -1,5 +1,6 @@
 /** The requests of members of groups by Kafka's classic protocol (group-members.ts, classic-members.ts). */
 import { BarnabasError, KafkaReader, KafkaWriter, readSubscription, v1, writeAssignment } from '@barnabas/protocol';
+import type { Subscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import type { Answer } from './answering.js';
 import { coded, numbered, passingAs } from './apis.js';
@@ -107,12 +108,12 @@ export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports
   const instanceId = groupInstanceId ?? '';
   const replaced = protocolType === 'consumer' ? protocols.find(({ name }) => REPLACED.has(name)) : undefined;
 
-  const assigned = async (): Promise<Joined> => {
+  const assignedBy = async (assignor: string): Promise<Joined> => {
     const { name: protocol, metadata } = replaced ?? { name: '', metadata: Buffer.alloc(0) };
-    const subscription = readSubscription(new KafkaReader(metadata));
+    const subscription = subscriptionOf(protocol, metadata);
     const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
     const terms = { groupId, memberId: known, instanceId, clientId, clientHost, ...timeouts, subscription, isOpen };
-    const { generation, memberId } = await members.join(groups, terms);
+    const { generation, memberId } = await members.join(groups, { ...terms, assignor });
     return { generation, protocol, leaderId: '', memberId, members: [] };
   };
   const assigning = async (): Promise<Joined> => {
@@ -120,6 +121,18 @@ export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports
     const terms = { groupId, memberId, begins, instanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs };
     const joining = { ...terms, protocolType, protocols: [...protocols] };
     return { ...(await joinClassic(groups, joining, isOpen)), memberId };
+  };
+  // Applications that join topics by key depend on `range`. Kafka's other assignors only promise a balance.
+  const assigned = async (): Promise<Joined> => {
+    if (replaced?.name !== 'range') return assignedBy('');
+    try {
+      return await assignedBy('range');
+    } catch (error) {
+      if (!(error instanceof BarnabasError) || error.errorName !== 'UNSUPPORTED_ASSIGNOR') throw error;
+      // The operator has removed it, so the client runs its own, unless the coordinator assigns for this group already.
+      if (known !== '') return assignedBy('');
+      return assigning().catch((other: unknown) => (isOfOtherKind(other) ? assignedBy('') : Promise.reject(other)));
+    }
   };
   const joined = async (): Promise<Joined> => {
     if (known !== '') return members.has(groupId, known) ? assigned() : assigning();
@@ -141,6 +154,20 @@ export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports
     return { errorCode: codeOf(error), memberId: known };
   }
 };
+
+/** Throws an error that is not retriable: the client would send the same bytes forever. */
+function subscriptionOf(protocol: string, metadata: Buffer): Subscription {
+  try {
+    return readSubscription(new KafkaReader(metadata));
+  } catch (cause) {
+    throw new BarnabasError(
+      'INCONSISTENT_GROUP_PROTOCOL',
+      `The metadata of protocol "${protocol}" is not a consumer's subscription. Use another protocol type than "consumer".`,
+      undefined,
+      { cause },
+    );
+  }
+}
 
 const isOfOtherKind = (error: unknown): boolean =>
   error instanceof BarnabasError && error.errorName === 'INCONSISTENT_GROUP_PROTOCOL';

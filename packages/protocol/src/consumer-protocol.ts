@@ -2,6 +2,7 @@
  * What consumers tell each other in Kafka's classic group protocol (ConsumerProtocolSubscription and -Assignment):
  * opaque to coordinators there, and read here to show groups, and to let Barnabas assign.
  */
+import { BarnabasError } from './errors.js';
 import type { KafkaReader, KafkaWriter } from './kafka-wire.js';
 
 /** Topics with something for each partition, as most requests have them. */
@@ -30,11 +31,20 @@ export interface Subscription {
   readonly owned: readonly OfTopic<number>[];
 }
 
+/**
+ * Throws CORRUPT_MESSAGE only if the topics cannot be read. Kafka's coordinator does not need the later fields, so some
+ * clients leave them out whatever version they state: kafka-go ends a version 1 subscription after the user data.
+ */
 export function readSubscription(reader: KafkaReader): Subscription {
   const version = reader.int16();
   const topics = reader.array(() => reader.string());
-  reader.bytes(); // the assignor's own
-  return { topics, owned: version < 1 ? [] : readTopics(reader, () => reader.int32()) };
+  try {
+    reader.bytes(); // The assignor's user data.
+    return { topics, owned: version < 1 ? [] : readTopics(reader, () => reader.int32()) };
+  } catch (error) {
+    if (!(error instanceof BarnabasError)) throw error;
+    return { topics, owned: [] };
+  }
 }
 
 export function writeSubscription(writer: KafkaWriter, topics: readonly string[]): void {
