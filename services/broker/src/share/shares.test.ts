@@ -297,6 +297,8 @@ test('a consumer that is gone while the log lacks replicas leaves its locks, and
   for (const value of ['done', 'open']) await send(value);
   const gone = new WireConsumer();
   await gone.got(2);
+  // It has started both.
+  await gone.acknowledge(1, RENEW);
   await stateNeeds(2);
   gone.recorded.stream.cancel();
   while ((await described()).members.length > 0) await broker.caughtUp();
