@@ -6,7 +6,7 @@ lint:
     - STANDARD
     - COMMENTS
   ignore:
-    # OpenTelemetry's files, as they are.
+    # Generated from proto/otlp-fields.txt.
     - proto/opentelemetry
   ignore_only:
     # Error number 0 is Kafka's NONE, and the numbers are Kafka's.

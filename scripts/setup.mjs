@@ -9,6 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compiler } from './compiler.mjs';
+import { writeOtlpProtos } from './otlp-protos.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const installStamp = path.join(root, 'node_modules', '.barnabas-install');
@@ -57,7 +58,7 @@ function sourceFingerprint() {
       if (entry.name === 'node_modules' || entry.name === 'dist') continue;
       const file = path.join(directory, entry.name);
       if (entry.isDirectory()) visit(file);
-      else if (/\.(ts|json|proto)$/.test(entry.name)) {
+      else if (/\.(ts|json|proto|txt)$/.test(entry.name)) {
         const stat = fs.statSync(file);
         hash.update(`${file} ${stat.size} ${stat.mtimeMs}\n`);
       }
@@ -120,6 +121,7 @@ if (force || !ready()) {
       run('installing dependencies (npm ci), once', 'npm', args, { BARNABAS_SETUP: '1' });
       fs.writeFileSync(installStamp, lockHash());
     }
+    writeOtlpProtos(root);
     const fingerprint = sourceFingerprint();
     if (read(buildStamp) !== fingerprint) {
       const started = Date.now();

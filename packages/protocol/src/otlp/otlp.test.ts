@@ -1,5 +1,4 @@
 /** OTLP's messages beside those that protobufjs makes of the same proto files. */
-import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
@@ -199,9 +198,4 @@ test('answers are read by others, and those of others', () => {
   expect(JSON.parse(otlp.responseToJson('metrics', answer))).toEqual(told);
   expect(decode(type.encode(type.fromObject(told)).finish())).toEqual(answer);
   expect(decode(encode({}).finish())).toEqual({});
-});
-
-test('the proto files keep their licence', () => {
-  const text = readFileSync(path.join(PROTO, 'opentelemetry/proto/logs/v1/logs.proto'), 'utf8');
-  expect(text).toContain('Licensed under the Apache License, Version 2.0');
 });

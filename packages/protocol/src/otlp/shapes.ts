@@ -1,5 +1,5 @@
 /**
- * OpenTelemetry's messages by the fields that proto/opentelemetry gives them, and the check that bytes are such a message.
+ * OpenTelemetry's messages by the fields that proto/otlp-fields.txt gives them, and the check that bytes are such a message.
  * Fields that a later release adds are skipped, and stay in the bytes.
  */
 import protobuf from 'protobufjs/minimal.js';
