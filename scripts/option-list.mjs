@@ -6,9 +6,9 @@ import ts from 'typescript';
 /** What each list is called, its file, and the interfaces in it. */
 const LISTS = [
   ['client-options', 'packages/client/src/options/connection-options.ts', ['ConnectionOptions']],
-  ['client-options', 'packages/client/src/options/client-options.ts', ['ClientOptions', 'AllClientOptions']],
-  ['producer-options', 'packages/client/src/options/producer-options.ts', ['ProducerOptions', 'AllProducerOptions']],
-  ['consumer-options', 'packages/client/src/options/consumer-options.ts', ['ConsumerOptions', 'AllConsumerOptions']],
+  ['client-options', 'packages/client/src/options/client-options.ts', ['ClientOptions']],
+  ['producer-options', 'packages/client/src/options/producer-options.ts', ['ProducerOptions']],
+  ['consumer-options', 'packages/client/src/options/consumer-options.ts', ['ConsumerOptions']],
   ['run-options', 'packages/client/src/consumer/run-options.ts', ['RunOptions']],
   ['queue-options', 'packages/client/src/options/queue-options.ts', ['QueueOptions']],
   ['streams-options', 'packages/streams/src/runtime/options.ts', ['StreamsOptions']],

@@ -1,9 +1,9 @@
 /** What every command gets: its terminal, the global options, and a client when it asks for one. */
-import type { AllClientOptions, BarnabasClient } from '@barnabas/client';
+import type { ClientOptions, BarnabasClient } from '@barnabas/client';
 import type { ByteOutput } from './terminal/byte-output.js';
 import type { Terminal } from './terminal/terminal.js';
 
-export type Connect = (options: AllClientOptions) => BarnabasClient;
+export type Connect = (options: ClientOptions) => BarnabasClient;
 
 export interface WithClientOptions {
   readonly bootstrap?: readonly string[];

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { AllClientOptions } from '@barnabas/client';
+import type { ClientOptions } from '@barnabas/client';
 import type { Command } from 'commander';
 import { KAFKA_TOOLS } from './kafka-tools.js';
 import { createProgram } from './program.js';
@@ -59,7 +59,7 @@ test.each([
 describe('options of the tools that name the cluster', () => {
   const lookedAt = async (...argv: readonly string[]) => {
     const seen: unknown[] = [];
-    const connect = ({ bootstrap, clientId }: AllClientOptions) => {
+    const connect = ({ bootstrap, clientId }: ClientOptions) => {
       seen.push(bootstrap, clientId);
       throw new Error('no cluster is needed');
     };

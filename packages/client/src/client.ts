@@ -19,9 +19,9 @@ import { keyHistory } from './consumer/key-history.js';
 import type { HistoryOptions } from './consumer/key-history.js';
 import { consoleLogger } from './line-logger.js';
 import { resolveClientOptions } from './options/client-options.js';
-import type { AllClientOptions } from './options/client-options.js';
-import type { AllConsumerOptions } from './options/consumer-options.js';
-import type { AllProducerOptions } from './options/producer-options.js';
+import type { ClientOptions } from './options/client-options.js';
+import type { ConsumerOptions } from './options/consumer-options.js';
+import type { ProducerOptions } from './options/producer-options.js';
 import { Producer } from './producer/producer.js';
 import type { QueueOptions } from './options/queue-options.js';
 import { Queue } from './queue/queue.js';
@@ -50,7 +50,7 @@ export class BarnabasClient {
   readonly #hold: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(given: AllClientOptions) {
+  constructor(given: ClientOptions) {
     const { bootstrap, connector, clientId, interceptors, tls, security, environment, ...rest } =
       resolveClientOptions(given);
     const { enableMetricsPush = connector === undefined, ...options } = rest;
@@ -83,14 +83,14 @@ export class BarnabasClient {
     this.#hold = environment?.timers === undefined ? setInterval(() => undefined, HOLD_MS) : undefined;
   }
 
-  producer(options: AllProducerOptions = {}): Producer {
+  producer(options: ProducerOptions = {}): Producer {
     this.#checkOpen();
     const producer: Producer = new Producer(this.router, options, () => this.#producers.delete(producer));
     this.#producers.add(producer);
     return producer;
   }
 
-  consumer(options: AllConsumerOptions = {}): Consumer {
+  consumer(options: ConsumerOptions = {}): Consumer {
     this.#checkOpen();
     const consumer: Consumer = new Consumer(this.router, options, {
       clientId: this.#clientId,

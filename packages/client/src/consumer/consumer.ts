@@ -14,7 +14,7 @@ import { GroupCalls } from '../group/group-calls.js';
 import type { OffsetAndMetadata, OffsetToCommit } from '../group/group-types.js';
 import { MemberOffsets, NOBODYS_MEMBER } from '../group/member-offsets.js';
 import { resolveConsumerOptions } from '../options/consumer-options.js';
-import type { AllConsumerOptions, ResolvedConsumerOptions } from '../options/consumer-options.js';
+import type { ConsumerOptions, ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
 import type { Assignment, ConsumerRecord, TopicPartition } from '../records.js';
 import type { TransactionPart } from '../transactions/transactions.js';
@@ -80,7 +80,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   #closing: Promise<void> | undefined;
 
   /** Made by BarnabasClient.consumer. */
-  constructor(router: ClusterRouter, given: AllConsumerOptions = {}, { clientId = '', onClosed }: ConsumerParts = {}) {
+  constructor(router: ClusterRouter, given: ConsumerOptions = {}, { clientId = '', onClosed }: ConsumerParts = {}) {
     const options = resolveConsumerOptions(given);
     this.#router = router;
     this.#options = options;

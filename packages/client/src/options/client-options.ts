@@ -22,10 +22,6 @@ export interface ClientOptions extends Partial<ConnectionOptions> {
    * go to standard error. Default the system's, without logs and metrics.
    */
   readonly environment?: Partial<Environment> | undefined;
-}
-
-/** Every option: see AllProducerOptions. */
-export interface AllClientOptions extends ClientOptions {
   /**
    * TLS and credentials under the keys of Kafka's clients: `{ 'security.protocol': 'SASL_SSL', 'ssl.truststore.location':
    * 'ca.pem', 'sasl.username': 'alice', 'sasl.password': '…' }`. Not together with `connector`.
@@ -38,12 +34,15 @@ export interface AllClientOptions extends ClientOptions {
   readonly enableMetricsPush?: boolean | undefined;
 }
 
-type Resolved = Omit<Required<AllClientOptions>, 'bootstrap'> & { readonly bootstrap: readonly string[] };
+/** An earlier name of ClientOptions. */
+export type AllClientOptions = ClientOptions;
+
+type Resolved = Omit<Required<ClientOptions>, 'bootstrap'> & { readonly bootstrap: readonly string[] };
 
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):(\d{1,5})$/;
 const anObject = such<object>('an object', (value) => typeof value === 'object' && value !== null);
 
-const CLIENT_OPTIONS: OptionTable<Required<AllClientOptions>> = {
+const CLIENT_OPTIONS: OptionTable<Required<ClientOptions>> = {
   ...CONNECTION_OPTIONS,
   bootstrap: {
     kafka: 'bootstrap.servers',
@@ -62,7 +61,7 @@ const CLIENT_OPTIONS: OptionTable<Required<AllClientOptions>> = {
   environment: { type: optional(anObject as never), default: undefined },
 };
 
-export function resolveClientOptions(given: AllClientOptions): Resolved {
+export function resolveClientOptions(given: ClientOptions): Resolved {
   const options = resolveOptions('client', CLIENT_OPTIONS, given);
   const { connector, interceptors, tls, security } = options;
   if (tls !== undefined && security !== undefined) {

@@ -53,15 +53,14 @@ export interface ConsumerOptions {
   readonly defaultApiTimeoutMs?: number;
   /** Functions that see each batch before the application, and each commit: see ConsumerInterceptor. Default none (interceptor.classes). */
   readonly interceptors?: readonly ConsumerInterceptor[];
-}
-
-/** Every option: see AllProducerOptions. */
-export interface AllConsumerOptions extends ConsumerOptions {
   /** The most records that one `poll` returns. Default 500 (max.poll.records). */
   readonly maxPollRecords?: number;
 }
 
-export type ResolvedConsumerOptions = Readonly<Required<AllConsumerOptions>> & {
+/** An earlier name of ConsumerOptions. */
+export type AllConsumerOptions = ConsumerOptions;
+
+export type ResolvedConsumerOptions = Readonly<Required<ConsumerOptions>> & {
   /** The application has set auto.offset.reset: it also holds for positions that have fallen out of the log. */
   readonly isResetChosen: boolean;
 };
@@ -72,7 +71,7 @@ function id(allowed: string): OptionType<string> {
   return such(allowed, (value) => typeof value === 'string' && value.length <= MAX_ID_LENGTH);
 }
 
-export const CONSUMER_OPTIONS: OptionTable<Required<AllConsumerOptions>> = {
+export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
   groupId: { kafka: 'group.id', type: id('a text of at most 255 characters'), default: '' },
   groupInstanceId: { kafka: 'group.instance.id', type: id('a text of at most 255 characters'), default: '' },
   groupRemoteAssignor: { kafka: 'group.remote.assignor', type: text, default: '' },
@@ -105,7 +104,7 @@ export const CONSUMER_OPTIONS: OptionTable<Required<AllConsumerOptions>> = {
   interceptors: { kafka: 'interceptor.classes', type: listOfObjects(), default: [] },
 };
 
-export function resolveConsumerOptions(given: AllConsumerOptions): ResolvedConsumerOptions {
+export function resolveConsumerOptions(given: ConsumerOptions): ResolvedConsumerOptions {
   const options = resolveOptions('consumer', CONSUMER_OPTIONS, given);
   const { fetchMinBytes, fetchMaxBytes } = options;
   if (fetchMinBytes <= fetchMaxBytes) return { ...options, isResetChosen: given.autoOffsetReset !== undefined };

@@ -67,13 +67,6 @@ export interface ProducerOptions {
   readonly allowAutoCreateTopics?: boolean;
   /** Functions that see each record before it is sent and after its outcome: see ProducerInterceptor. Default none (interceptor.classes). */
   readonly interceptors?: readonly ProducerInterceptor[];
-}
-
-/**
- * Every option. Programs may list the members of ProducerOptions in full (Required<ProducerOptions>), so that it gets
- * no more: new options come here.
- */
-export interface AllProducerOptions extends ProducerOptions {
   /**
    * Makes the producer transactional: see Producer.transaction. The same after each restart of the same part of a
    * service, and no other producer's. Default none (transactional.id).
@@ -85,7 +78,10 @@ export interface AllProducerOptions extends ProducerOptions {
   readonly partitionerAvailabilityTimeoutMs?: number;
 }
 
-type Resolved = Required<AllProducerOptions>;
+/** An earlier name of ProducerOptions. */
+export type AllProducerOptions = ProducerOptions;
+
+type Resolved = Required<ProducerOptions>;
 export type ResolvedProducerOptions = Readonly<Omit<Resolved, 'enableIdempotence'> & { enableIdempotence: boolean }>;
 
 /** A leader remembers the last five batches of a producer; more on their way could not be told from duplicates. */
@@ -131,7 +127,7 @@ export const PRODUCER_OPTIONS: OptionTable<Resolved> = {
 export const extendedBatchSize = ({ batchSize, maxRequestSize }: ResolvedProducerOptions): number =>
   Math.max(batchSize, Math.min(16 * batchSize, maxRequestSize));
 
-export function resolveProducerOptions(given: AllProducerOptions): ResolvedProducerOptions {
+export function resolveProducerOptions(given: ProducerOptions): ResolvedProducerOptions {
   const options = resolveOptions('producer', PRODUCER_OPTIONS, given);
   checkTimes(options, given);
   checkSizes(options);
@@ -142,7 +138,7 @@ export function resolveProducerOptions(given: AllProducerOptions): ResolvedProdu
 }
 
 /** Kafka raises the default silently and refuses a value that was given. */
-function checkTimes({ lingerMs, requestTimeoutMs }: Resolved, given: AllProducerOptions): void {
+function checkTimes({ lingerMs, requestTimeoutMs }: Resolved, given: ProducerOptions): void {
   const { deliveryTimeoutMs } = given;
   if (deliveryTimeoutMs === undefined || deliveryTimeoutMs >= lingerMs + requestTimeoutMs) return;
   const allowed = `at least lingerMs + requestTimeoutMs (${lingerMs + requestTimeoutMs})`;

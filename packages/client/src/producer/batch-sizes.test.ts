@@ -1,7 +1,7 @@
 /** How large batches and requests get: behind others, beside the limits of topics and nodes. */
 import { readBatchHeader } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { AllProducerOptions } from '../options/producer-options.js';
+import type { ProducerOptions } from '../options/producer-options.js';
 import { Harness, refuseEntries, watchBatches } from '../testing/index.js';
 import type { HarnessOptions } from '../testing/index.js';
 import type { Producer } from './producer.js';
@@ -10,7 +10,7 @@ let harness: Harness;
 
 afterEach(() => harness.close());
 
-function start(options: AllProducerOptions = {}, cluster: HarnessOptions = {}): Producer {
+function start(options: ProducerOptions = {}, cluster: HarnessOptions = {}): Producer {
   harness = new Harness({ topics: { t: 1 }, ...cluster });
   return harness.client.producer({ lingerMs: 0, ...options });
 }

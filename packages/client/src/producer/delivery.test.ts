@@ -2,7 +2,7 @@
 import { deferred } from '@barnabas/common';
 import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import type { BatchHeader, ErrorName, v1, BarnabasError } from '@barnabas/protocol';
-import type { AllProducerOptions } from '../options/producer-options.js';
+import type { ProducerOptions } from '../options/producer-options.js';
 import type { RecordMetadata } from '../records.js';
 import { Harness, onMethod, refuseEntries, settle, times, watchBatches } from '../testing/index.js';
 import type { HarnessOptions } from '../testing/index.js';
@@ -12,7 +12,7 @@ let harness: Harness;
 
 afterEach(() => harness.close());
 
-function start(options: AllProducerOptions = {}, cluster: HarnessOptions = {}): Producer {
+function start(options: ProducerOptions = {}, cluster: HarnessOptions = {}): Producer {
   harness = new Harness({ topics: { t: 1 }, ...cluster });
   return harness.client.producer({ lingerMs: 0, ...options });
 }
@@ -242,7 +242,7 @@ describe('retries', () => {
 });
 
 describe('without idempotence', () => {
-  test.each<[string, AllProducerOptions]>([
+  test.each<[string, ProducerOptions]>([
     ['acks 1', { acks: 1, maxInFlight: 5 }],
     ['acks all', { enableIdempotence: false, maxInFlight: 10 }],
   ])('%s keeps the order all the same, with one request a partition on its way', async (_, options) => {
@@ -501,7 +501,7 @@ describe('batches that are refused for some of their records', () => {
 });
 
 describe('delivery.timeout.ms', () => {
-  const short: AllProducerOptions = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
+  const short: ProducerOptions = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
 
   test('a record that no leader takes fails at its end', async () => {
     const producer = start(short);

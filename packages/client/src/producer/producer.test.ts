@@ -1,7 +1,7 @@
 import { deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { readBatchHeader, v1 } from '@barnabas/protocol';
-import type { AllProducerOptions } from '../options/producer-options.js';
+import type { ProducerOptions } from '../options/producer-options.js';
 import type { ProducerRecord, RecordMetadata } from '../records.js';
 import { Harness, onMethod, settle, times } from '../testing/index.js';
 import type { HarnessOptions } from '../testing/index.js';
@@ -12,7 +12,7 @@ let harness: Harness;
 
 afterEach(() => harness.close());
 
-function start(options: AllProducerOptions = {}, cluster: HarnessOptions = {}): Producer {
+function start(options: ProducerOptions = {}, cluster: HarnessOptions = {}): Producer {
   harness = new Harness({ topics: { t: 1 }, ...cluster });
   return harness.client.producer(options);
 }

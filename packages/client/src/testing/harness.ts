@@ -1,6 +1,6 @@
 /** A fake cluster, a client of it in virtual time, and the clean-up of both. */
 import { BarnabasClient } from '../client.js';
-import type { AllClientOptions } from '../options/client-options.js';
+import type { ClientOptions } from '../options/client-options.js';
 import { FakeCluster } from './fake-cluster.js';
 import type { FakeClusterOptions } from './fake-cluster.js';
 import { runUntil, settle, testEnvironment } from './test-environment.js';
@@ -12,7 +12,7 @@ export interface HarnessOptions extends FakeClusterOptions {
   readonly seed?: number;
   /** Whom the client asks first. Default all brokers. */
   readonly bootstrap?: 'brokers' | 'gateway';
-  readonly client?: AllClientOptions;
+  readonly client?: ClientOptions;
 }
 
 export class Harness {

@@ -3,7 +3,7 @@
  * worker, `producer.override.…` and `consumer.override.…` of a connector. What only Kafka's clients need is passed over.
  */
 import { CONSUMER_OPTIONS, kafkaOptionElsewhere, PRODUCER_OPTIONS } from '@barnabas/client';
-import type { AllClientOptions, AllConsumerOptions, AllProducerOptions } from '@barnabas/client';
+import type { ClientOptions, ConsumerOptions, ProducerOptions } from '@barnabas/client';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { literal } from '../transforms/transform.js';
 import { withPrefix } from './keys.js';
@@ -16,7 +16,7 @@ interface Spec {
 }
 
 type Use = 'producer' | 'consumer';
-type Security = NonNullable<AllClientOptions['security']>;
+type Security = NonNullable<ClientOptions['security']>;
 
 const TABLES: Readonly<Record<Use, Readonly<Record<string, Spec>>>> = {
   producer: PRODUCER_OPTIONS,
@@ -26,11 +26,11 @@ const TABLES: Readonly<Record<Use, Readonly<Record<string, Spec>>>> = {
 /** A worker of Kafka's may have Java classes there, whose work nothing here depends on. */
 const CLASSES = /^(?:interceptor\.classes|partitioner\.class)$/;
 
-export function producerOptions(worker: ConnectorConfig, connector: ConnectorConfig): AllProducerOptions {
+export function producerOptions(worker: ConnectorConfig, connector: ConnectorConfig): ProducerOptions {
   return optionsOf('producer', worker, connector);
 }
 
-export function consumerOptions(worker: ConnectorConfig, connector: ConnectorConfig): AllConsumerOptions {
+export function consumerOptions(worker: ConnectorConfig, connector: ConnectorConfig): ConsumerOptions {
   return optionsOf('consumer', worker, connector);
 }
 

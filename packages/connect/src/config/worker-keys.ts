@@ -1,5 +1,5 @@
 /** A worker's configuration, under Kafka Connect's keys. */
-import type { AllClientOptions } from '@barnabas/client';
+import type { ClientOptions } from '@barnabas/client';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { ConnectError } from '../errors.js';
 import { atLeast, checkKeys, ConfigReader, oneOf } from './keys.js';
@@ -9,7 +9,7 @@ import { providersOf } from './providers.js';
 import type { Providers } from './providers.js';
 
 /** How tasks reach the cluster. Plain data, but for `connector`, which only tasks in the worker's own thread can have. */
-export type ClientSettings = Pick<AllClientOptions, 'bootstrap' | 'security' | 'route' | 'connector' | 'environment'>;
+export type ClientSettings = Pick<ClientOptions, 'bootstrap' | 'security' | 'route' | 'connector' | 'environment'>;
 
 const key = (
   name: string,

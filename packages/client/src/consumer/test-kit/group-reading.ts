@@ -1,6 +1,6 @@
 /** Consumers in groups over a cluster in memory, whose coordinator is a small model, in virtual time. For tests. */
 import { BatchBuilder } from '@barnabas/protocol';
-import type { AllConsumerOptions } from '../../options/consumer-options.js';
+import type { ConsumerOptions } from '../../options/consumer-options.js';
 import type { ConsumerRecord } from '../../records.js';
 import { Harness } from '../../testing/index.js';
 import type { FakeGroup, HarnessOptions } from '../../testing/index.js';
@@ -13,7 +13,7 @@ export function start(options: HarnessOptions = {}): void {
   harness = new Harness({ brokers: 2, topics: { t: 4 }, ...options });
 }
 
-export function consumer(options: AllConsumerOptions = {}): Consumer {
+export function consumer(options: ConsumerOptions = {}): Consumer {
   return harness.client.consumer({ groupId: 'g', autoOffsetReset: 'earliest', ...options });
 }
 
