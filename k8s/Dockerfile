@@ -1,4 +1,4 @@
-# Barnabas in one image; the command's arguments choose the role.
+# One image with four commands: barnabas, barnabas-broker, barnabas-controller and barnabas-gateway.
 #   docker build -f k8s/Dockerfile -t barnabas:0.1.0 .
 # Node's image is named by its digest, so that each build has the same. For a later one: k8s/README.md#the-image.
 ARG NODE_IMAGE=node:22.23.2-bookworm-slim@sha256:83f487e0a63425e5b4d146fb5e5be574bcbe1b7b843d3ebafdd95eaf7767a7e5
@@ -16,6 +16,7 @@ ENV NODE_ENV=production
 WORKDIR /app
 COPY --from=build --chown=node:node /app/ ./
 COPY --chown=node:node k8s/barnabas.sh /usr/local/bin/barnabas
+RUN for service in broker controller gateway; do ln -s barnabas /usr/local/bin/barnabas-$service; done
 # OpenShift runs it as a user of its own, in group 0.
 RUN mkdir /var/lib/barnabas && chown node:0 /var/lib/barnabas && chmod g=u /var/lib/barnabas
 USER node

@@ -1,9 +1,15 @@
 #!/bin/sh
-# The image's entry point. exec: the program itself gets the signals.
+# The image's entry point, also installed as barnabas-broker, barnabas-controller and barnabas-gateway. It ends with exec, so
+# that the program receives the signals.
+name=${0##*/}
+case "$name" in
+  barnabas-*) program=/app/services/${name#barnabas-}/bin/$name command=start ;;
+  *) program=/app/packages/cli/dist/bin.js command=${1:-start} ;;
+esac
 
 # Commands in a pod of the chart reach its cluster by themselves, as in `kubectl exec … -- barnabas topics list`.
 client=${CLIENT_FILE:-/etc/barnabas/client.sh}
-if [ "${1:-start}" != start ] && [ -z "${BARNABAS_PROFILE:-}${BARNABAS_BOOTSTRAP:-}" ] && [ -r "$client" ]; then
+if [ "$command" != start ] && [ -z "${BARNABAS_PROFILE:-}${BARNABAS_BOOTSTRAP:-}" ] && [ -r "$client" ]; then
   . "$client"
 fi
 
@@ -16,4 +22,4 @@ if [ "$limit" != max ] && [ -z "${BARNABAS_BARNABAS_BROKERS_PER_MACHINE:-}" ]; t
     *) export NODE_OPTIONS="${NODE_OPTIONS:+$NODE_OPTIONS }--max-old-space-size=$((limit / 2097152))" ;;
   esac
 fi
-exec node "${PROGRAM:-/app/packages/cli/dist/bin.js}" "$@"
+exec node "${PROGRAM:-$program}" "$@"

@@ -24,10 +24,10 @@ async function metricList() {
 
 /** All roles in one process, with TLS, so that every metric is there. */
 async function metricsOfNode() {
-  const { startNode } = load('packages/cli', 'node/index');
+  const { startNode } = load('packages/node');
   const { PrometheusMetrics } = load('packages/common', 'node/index');
   const { silentLogger } = load('packages/common');
-  const { makeAuthority, makeCertificate } = load('packages/rpc');
+  const { makeAuthority, makeCertificate } = load('packages/auth');
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-docs-'));
   const authority = makeAuthority({ commonName: 'docs', days: 1 });
   const { key, certificate } = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
@@ -81,7 +81,7 @@ const OF_THE_CHART = new Set([
 /** The schema of the chart's values, with the configuration keys of today. */
 function chartSchema() {
   const schema = JSON.parse(fs.readFileSync(path.join(root, 'k8s/chart/values.schema.json'), 'utf8'));
-  const node = load('packages/cli', 'node/index');
+  const node = load('packages/node');
   const keys = (...definitions) => ({
     enum: [...new Set(definitions.flatMap(({ names }) => [...names]))].filter((key) => !OF_THE_CHART.has(key)).sort(),
   });

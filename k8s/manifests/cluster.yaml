@@ -295,9 +295,8 @@ spec:
         - name: gateway
           image: barnabas:0.1.0
           imagePullPolicy: IfNotPresent
+          command: [barnabas-gateway]
           args:
-            - start
-            - --role=gateway
             - --config=/etc/barnabas/barnabas.yaml
             - --data-dir=/var/lib/barnabas
             - --log-level=info
@@ -426,9 +425,8 @@ spec:
         - name: broker
           image: barnabas:0.1.0
           imagePullPolicy: IfNotPresent
+          command: [barnabas-broker]
           args:
-            - start
-            - --role=broker
             - --config=/etc/barnabas/barnabas.yaml
             - --data-dir=/var/lib/barnabas
             - --log-level=info
@@ -574,9 +572,8 @@ spec:
         - name: controller
           image: barnabas:0.1.0
           imagePullPolicy: IfNotPresent
+          command: [barnabas-controller]
           args:
-            - start
-            - --role=controller
             - --config=/etc/barnabas/barnabas.yaml
             - --data-dir=/var/lib/barnabas
             - --log-level=info

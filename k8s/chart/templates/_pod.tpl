@@ -5,7 +5,7 @@ The pod of one role. Call with a dict:
   port, httpPort       where it serves gRPC, and HTTP for probes and metrics
   env                  further variables, as YAML
   ports                further ports, as YAML
-  command              instead of the image's own, as YAML
+  command              instead of the service's entry point, as YAML
   initContainers, volumes, volumeMounts   further ones, as YAML
   keepsData            whether /var/lib/barnabas is a volume of its own
 
@@ -86,14 +86,15 @@ spec:
     - name: {{ .container | default .role }}
       image: {{ include "barnabas.image" $root }}
       imagePullPolicy: {{ $root.Values.image.pullPolicy }}
-      {{- with .command }}
+      {{- if .command }}
       command:
-        {{- . | nindent 8 }}
+        {{- .command | nindent 8 }}
+      {{- else if ne .role "all-in-one" }}
+      command: [barnabas-{{ .runs | default .role }}]
       {{- end }}
       args:
+        {{- if eq .role "all-in-one" }}
         - start
-        {{- if ne .role "all-in-one" }}
-        - --role={{ .runs | default .role }}
         {{- end }}
         - --config=/etc/barnabas/barnabas.yaml
         - --data-dir=/var/lib/barnabas

@@ -127,8 +127,8 @@ kafka{{ $suffix }}: {{ add 9092 $index }}
   export BARNABAS_KAFKA_ADVERTISED_LISTENER="$EXTERNAL_HOST:$port"
   {{- end }}
   {{- end }}
-  exec barnabas "$@"
-- barnabas
+  exec barnabas-broker "$@"
+- barnabas-broker
 {{- end }}
 {{- end -}}
 

@@ -1,9 +1,11 @@
 /** The image's entry point, with a stand-in for Node that shows what it is given. */
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { repository } from '../../support/node-process.js';
+
+const SCRIPT = path.join(repository, 'k8s/barnabas.sh');
 
 let directory: string;
 beforeEach(() => {
@@ -16,7 +18,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 const write = (name: string, text: string): void => writeFileSync(path.join(directory, name), text);
 
-function run(args: readonly string[], more: Readonly<Record<string, string>> = {}): string {
+function run(args: readonly string[], more: Readonly<Record<string, string>> = {}, script = SCRIPT): string {
   const env = {
     PATH: `${directory}:${process.env['PATH'] ?? ''}`,
     CLIENT_FILE: path.join(directory, 'client.sh'),
@@ -24,7 +26,7 @@ function run(args: readonly string[], more: Readonly<Record<string, string>> = {
     PROGRAM: 'bin.js',
     NODE_OPTIONS: '',
   };
-  const { stdout } = spawnSync('sh', [path.join(repository, 'k8s/barnabas.sh'), ...args], { env: { ...env, ...more } });
+  const { stdout } = spawnSync('sh', [script, ...args], { env: { ...env, ...more } });
   return stdout.toString().trim();
 }
 
@@ -43,3 +45,15 @@ test('a command in a pod of the chart reaches its cluster, unless another is nam
   expect(run(['topics', 'list'])).toBe('bin.js topics list||/of/the/pod');
   expect(run(['topics', 'list'], { BARNABAS_BOOTSTRAP: 'a:1' })).toBe('bin.js topics list||');
 });
+
+test.each(['broker', 'controller', 'gateway'])(
+  'barnabas-%s runs that service, with the heap limit of a node',
+  (role) => {
+    const link = path.join(directory, `barnabas-${role}`);
+    symlinkSync(SCRIPT, link);
+    write('memory.max', `${2 ** 30}\n`);
+    expect(run(['--config=a'], { PROGRAM: '' }, link)).toBe(
+      `/app/services/${role}/bin/barnabas-${role} --config=a|--max-old-space-size=512|`,
+    );
+  },
+);

@@ -75,6 +75,11 @@ export class Pods {
     fs.mkdirSync(this.#bin, { recursive: true });
     const shim = path.join(this.#bin, 'barnabas');
     fs.writeFileSync(shim, `#!/bin/sh\nexec ${process.execPath} ${program} "$@"\n`, { mode: 0o755 });
+    for (const role of ['broker', 'controller', 'gateway']) {
+      const entry = path.join(repository, 'services', role, 'bin', `barnabas-${role}`);
+      const script = `#!/bin/sh\nexec ${process.execPath} ${entry} "$@"\n`;
+      fs.writeFileSync(path.join(this.#bin, `barnabas-${role}`), script, { mode: 0o755 });
+    }
   }
 
   /** Where a pod's port is on this machine. */

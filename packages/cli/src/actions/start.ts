@@ -1,16 +1,14 @@
 /**
  * `barnabas start`: runs a node until it is told to stop or one of its roles fails.
  *
- * Ends with 0 after a stop in good order, with 1 after a fault. The first signal stops within the
- * grace; the second ends the process at once (terminal.ts).
+ * Exits with status 0 after a clean shutdown and 1 after a fault. The first signal starts a graceful shutdown; the second
+ * ends the process immediately (terminal.ts).
  */
 import path from 'node:path';
-import { formatAddress } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
-import { chooseRoles, endOnUnhandledErrors, layersOf, NodeLogLevel, serveUntil, startNode } from '@barnabas/node';
-import type { NodeFlags, NodeOptions, RunningNode } from '@barnabas/node';
+import { chooseRoles, layersOf, NodeLogLevel, readyReport, runNode } from '@barnabas/node';
+import type { NodeFlags, RunningNode } from '@barnabas/node';
 import type { Action, CommandContext } from '../command-context.js';
-import { EXIT_OK } from '../errors.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { stopRequest } from '../terminal/stop-request.js';
 import type { StopReason } from '../terminal/stop-request.js';
@@ -30,48 +28,24 @@ export const start: Action<StartFlags> = async (context, _args, flags) => {
   const { terminal } = context;
   const logLevel = new NodeLogLevel(flags.logLevel ?? (terminal.stderrIsTerminal ? 'warn' : 'info'));
   const logger = commandLogger(terminal, () => logLevel.now);
-  const stopWatching = endOnUnhandledErrors(logger);
-  try {
-    const stopRequested = stopRequest(context, flags.stopWithStdin === true);
-    const stopped = new AbortController();
-    void stopRequested.then(() => stopped.abort());
-    const node = await startUnless(stopped.signal, {
-      roles: chooseRoles(flags.role ?? []),
-      dataDir: flags.dataDir,
-      layers: layersOf(flags, terminal.environment),
-      logger,
-      logLevel,
-    });
-    if (node === undefined) return EXIT_OK;
-    announce(context, node);
-    const { graceMs, drainMs } = flags;
-    const mayTake = (reason: StopReason) => (reason === 'orphaned' ? Math.min(graceMs, GRACE_OF_ORPHANS_MS) : graceMs);
-    return await serveUntil(node, { stopRequested: stopRequested.then(mayTake), graceMs, drainMs, logger });
-  } finally {
-    stopWatching();
-  }
+  const { graceMs, drainMs } = flags;
+  const graceFor = (reason: StopReason) => (reason === 'orphaned' ? Math.min(graceMs, GRACE_OF_ORPHANS_MS) : graceMs);
+  const roles = chooseRoles(flags.role ?? []);
+  return await runNode({
+    node: { roles, dataDir: flags.dataDir, layers: layersOf(flags, terminal.environment), logger, logLevel },
+    stopRequested: stopRequest(context, flags.stopWithStdin === true).then(graceFor),
+    graceMs,
+    drainMs,
+    onReady: (node) => announce(context, node),
+  });
 };
-
-/** Undefined if the node is told to stop before it serves: one whose controllers are away may wait for ever. */
-async function startUnless(signal: AbortSignal, options: NodeOptions): Promise<RunningNode | undefined> {
-  try {
-    return await startNode({ ...options, signal });
-  } catch (error) {
-    if (signal.aborted) return undefined;
-    throw error;
-  }
-}
 
 function announce(context: CommandContext, node: RunningNode): void {
   const { output } = context;
-  const roles = Object.fromEntries([...node.addresses].map(([role, address]) => [role, formatAddress(address)]));
-  const http = node.http === undefined ? undefined : formatAddress(node.http);
-  const brokers = node.brokers.map((broker) => ({ ...broker, address: formatAddress(broker.address) }));
-  if (context.json) {
-    const { nodeId, clusterId, bootstrap } = node;
-    const several = brokers.length === 0 ? {} : { brokers };
-    output.json({ ready: true, nodeId, clusterId, pid: process.pid, roles, ...several, http, bootstrap });
-  } else {
+  const report = readyReport(node);
+  if (context.json) output.json(report);
+  else {
+    const { roles, brokers = [], http } = report;
     const scheme = node.isHttpSecure ? 'https' : 'http';
     const places = Object.entries(roles).flatMap(([role, address]) =>
       role === 'broker' && brokers.length > 0

@@ -1,0 +1,51 @@
+/** Connects one role to its process: arguments, signals, the ready line and the exit status. */
+import { constants } from 'node:os';
+import { CliError, EXIT_FAILED, EXIT_OK, EXIT_USAGE } from '@barnabas/common/exit';
+import { createPinoLogger } from '@barnabas/common/node';
+import { NodeLogLevel } from '../log-level.js';
+import { layersOf } from '../node-flags.js';
+import { readyReport } from '../ready-report.js';
+import type { RoleName } from '../role-set.js';
+import { runNode } from '../run-node.js';
+import { parseServiceArguments, usage } from './arguments.js';
+
+/** Resolves to 0 after a clean shutdown, 1 after a failure, and 2 for invalid arguments or configuration. */
+export async function runService(role: RoleName, args: readonly string[]): Promise<number> {
+  // A log collector that goes away must not take the node with it.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+  try {
+    const parsed = parseServiceArguments(role, args);
+    if (parsed === 'help') {
+      process.stdout.write(usage(role));
+      return EXIT_OK;
+    }
+    const { flags, graceMs, drainMs } = parsed;
+    const logLevel = new NodeLogLevel(parsed.logLevel);
+    const logger = createPinoLogger({ level: () => logLevel.now });
+    return await runNode({
+      node: { roles: [role], dataDir: flags.dataDir, layers: layersOf(flags, process.env), logger, logLevel },
+      stopRequested: firstSignal().then(() => graceMs),
+      graceMs,
+      drainMs,
+      onReady: (node) => void process.stdout.write(`${JSON.stringify(readyReport(node))}\n`),
+    });
+  } catch (error) {
+    process.stderr.write(`barnabas-${role}: ${error instanceof Error ? error.message : String(error)}\n`);
+    if (error instanceof CliError) return error.exitCode;
+    return error instanceof Error && error.name === 'ConfigError' ? EXIT_USAGE : EXIT_FAILED;
+  }
+}
+
+/** The first SIGINT or SIGTERM requests a graceful shutdown. The second ends the process immediately. */
+function firstSignal(): Promise<void> {
+  return new Promise((resolve) => {
+    let isStopping = false;
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+      process.on(signal, () => {
+        if (isStopping) process.exit(128 + constants.signals[signal]);
+        isStopping = true;
+        resolve();
+      });
+    }
+  });
+}

@@ -1,0 +1,2 @@
+/** Access to Amazon S3 and compatible object stores. */
+export {};

@@ -1,0 +1,50 @@
+/** A cluster that is started only from the entry points of the three services, as the chart starts it. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { BarnabasClient } from '@barnabas/client';
+import { generateClusterId } from '@barnabas/node/cluster-id';
+import { NodeProcess, repository } from '../support/node-process.js';
+
+const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-services-'));
+const clusterId = generateClusterId();
+const started: NodeProcess[] = [];
+
+function start(role: string, nodeId: number, ...more: readonly string[]): NodeProcess {
+  const args = [`--data-dir=${path.join(directory, role)}`, `--node-id=${nodeId}`, `--cluster-id=${clusterId}`];
+  const node = new NodeProcess({
+    program: path.join(repository, 'services', role, 'bin', `barnabas-${role}`),
+    args: [...args, '--port=0', '--http-port=0', '--log-level=error', ...more],
+  });
+  started.push(node);
+  return node;
+}
+
+afterAll(async () => {
+  await Promise.all(started.map((node) => node.kill()));
+  rmSync(directory, { recursive: true });
+});
+
+test('a controller, a broker and a gateway accept and return records, and exit with status 0 on SIGTERM', async () => {
+  const controller = start('controller', 1);
+  const { roles } = await controller.ready;
+  const quorum = `--set=controller.quorum.bootstrap.servers=${roles['controller']}`;
+  const [broker, gateway] = [start('broker', 2, quorum), start('gateway', 3, quorum)];
+  const reports = await Promise.all([controller.ready, broker.ready, gateway.ready]);
+  expect(reports.map((report) => Object.keys(report.roles))).toEqual([['controller'], ['broker'], ['gateway']]);
+
+  const client = new BarnabasClient({ bootstrap: reports[2].bootstrap, route: 'bootstrap' });
+  const values = ['one', 'two', 'three'];
+  const read: string[] = [];
+  try {
+    const producer = client.producer();
+    await Promise.all(values.map((value) => producer.send({ topic: 'greetings', partition: 0, value })));
+    const consumer = client.consumer();
+    await consumer.assign([{ topic: 'greetings', partition: 0, position: 'earliest' }]);
+    for await (const record of consumer) if (read.push(String(record.value)) === values.length) break;
+  } finally {
+    await client.close();
+  }
+  expect(read).toEqual(values);
+  for (const node of [gateway, broker, controller]) expect(await node.stop()).toBe(0);
+}, 120_000);
