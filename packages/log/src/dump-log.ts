@@ -5,10 +5,10 @@
 import { basename } from 'node:path';
 import { BarnabasError, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
-import { logStoreFactory } from '@barnabas/store';
 import type { Entry, StoreFactory } from '@barnabas/store';
 import { decodeKey } from './keys.js';
 import { parseDirectoryName } from './log-directory.js';
+import { offlineLogStores } from './log-journal.js';
 import { decodeSegmentEnd } from './segment-end.js';
 import type { SegmentEnd } from './segment-end.js';
 import { damagedBatchOffline } from './storage-errors.js';
@@ -52,7 +52,7 @@ export function partitionOfDirectory(directory: string): TopicPartition | undefi
 /** Everything in the directory in order, each batch with the verdict on its CRC. Throws StoreError for no database. */
 export async function* dumpLog(
   directory: string,
-  { fromOffset = 0, factory = logStoreFactory }: DumpOptions = {},
+  { fromOffset = 0, factory = offlineLogStores }: DumpOptions = {},
 ): AsyncGenerator<DumpedEntry, void, undefined> {
   const store = await factory.openReadOnly(directory);
   try {

@@ -26,11 +26,11 @@ let root: string;
 let world: World;
 const objects = new MemoryObjects();
 const encrypt = (stores: StoreFactory, keys = KEYS) => new EncryptedStores(stores, keys);
-const open = (keys = KEYS) => {
+const open = (keys = KEYS, limits = JOURNAL) => {
   world = new World({
     factory: levelStoreFactory,
     encrypt: (stores) => encrypt(stores, keys),
-    limits: JOURNAL,
+    limits,
     directory: root,
     objects: new EncryptedObjects(objects, keys),
   });
@@ -111,7 +111,8 @@ it('get from their journal what a crash has taken, from before they were encrypt
 });
 
 it('name the records that damage has taken, and the key that is missing', async () => {
-  await append(await open().open({ segmentBytes: 1e6 }), ...values);
+  // Without a journal each batch is a write of its own, and the damage takes only one.
+  await append(await open(KEYS, { journalBytes: 0 }).open({ segmentBytes: 1e6 }), ...values);
   await world.stop();
   const directory = join(root, `orders-3.${TOPIC_ID}`);
   const name = (await readdir(directory)).find((each) => each.endsWith('.log')) ?? '';

@@ -6,6 +6,7 @@ export type * from './compaction/types.js';
 export type * from './key-index/types.js';
 export * from './log-config.js';
 export { isDatabaseOfLog } from './log-directory.js';
+export { offlineLogStores } from './log-journal.js';
 export { DEFAULT_LOG_LIMITS } from './log-limits.js';
 export type { ProducedBatch, ProducerEntry } from './producer-states.js';
 export type { SegmentEnd } from './segment-end.js';

@@ -9,8 +9,7 @@ const MIB = 1024 * 1024;
  * a fifth less of large batches, with 4 MiB up to a tenth. Memory (up to twice the size for each database) and the time to
  * open again (LevelDB rewrites what was in the buffer) grow with the size too.
  *
- * The journal: measured over 1 to 64 partitions with one write on its way each, it doubles the rate of writes of 1 KiB to
- * 16 and more. With four partitions, or writes of 16 KiB, it gains little, and the slowest writes take longer.
+ * The journal: up to four partitions that receive large writes are faster with a sync each than with a second write.
  */
 export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   maxOpenDatabases: 1000,

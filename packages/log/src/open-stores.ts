@@ -17,7 +17,7 @@ export interface StoreHandle {
 }
 
 export interface OpenStoresOptions {
-  readonly factory: StoreFactory;
+  readonly factory: Pick<StoreFactory, 'open'>;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly maxOpen: number;
@@ -34,6 +34,8 @@ const MIN_WRITE_BUFFER_BYTES = 2 * 1024 * 1024;
 interface OpenStore {
   readonly location: string;
   readonly store: Promise<KeyValueStore>;
+  /** The store, once no user waits for it to open. Later users begin at once, and overtake nobody. */
+  ready: KeyValueStore | undefined;
   readonly writeBufferBytes: number;
   users: number;
   lastUsedMs: number;
@@ -50,6 +52,7 @@ export class OpenStores {
   /** None was unused at the last look, nor released since. Thousands may wait for room, and each change wakes them all. */
   #areAllInUse = false;
   #idleTimer: Timer | undefined;
+  #usedWriteBufferBytes = 0;
 
   constructor(private readonly options: OpenStoresOptions) {}
 
@@ -58,7 +61,22 @@ export class OpenStores {
   }
 
   handle(location: string): StoreHandle {
-    return { use: (work) => this.#use(location, work) };
+    return { use: (work) => this.use(location, work) };
+  }
+
+  /** See StoreHandle. */
+  async use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T> {
+    let open = this.#open.get(location);
+    if (open?.ready !== undefined && open.closed === undefined) open.users++;
+    else open = await this.#acquire(location);
+    try {
+      const store = open.ready ?? (await open.store);
+      const result = await work(store);
+      if (open.users === 1) open.ready = store;
+      return result;
+    } finally {
+      this.#release(open);
+    }
   }
 
   /** Closes a database once its users are done. */
@@ -73,15 +91,6 @@ export class OpenStores {
   async closeAll(): Promise<void> {
     this.#idleTimer?.cancel();
     await Promise.all([...this.#open.keys()].map((location) => this.close(location)));
-  }
-
-  async #use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T> {
-    const open = await this.#acquire(location);
-    try {
-      return await work(await open.store);
-    } finally {
-      this.#release(open);
-    }
   }
 
   async #acquire(location: string): Promise<OpenStore> {
@@ -102,19 +111,33 @@ export class OpenStores {
     const writeBufferBytes = this.#writeBufferBytes();
     const store = this.options.factory.open(location, { writeBufferBytes });
     const now = this.options.clock.monotonic();
-    const open: OpenStore = { location, store, writeBufferBytes, users: 1, lastUsedMs: now, closed: undefined };
+    const open: OpenStore = {
+      location,
+      store,
+      ready: undefined,
+      writeBufferBytes,
+      users: 1,
+      lastUsedMs: now,
+      closed: undefined,
+    };
     this.#open.set(location, open);
-    store.catch(() => {
-      this.#open.delete(location);
-      this.#notify();
-    });
+    this.#usedWriteBufferBytes += writeBufferBytes;
+    store.catch(() => this.#remove(open));
     return open;
+  }
+
+  #remove(open: OpenStore): void {
+    if (this.#open.get(open.location) === open) {
+      this.#open.delete(open.location);
+      this.#usedWriteBufferBytes -= open.writeBufferBytes;
+    }
+    this.#notify();
   }
 
   #release(open: OpenStore): void {
     open.users--;
     open.lastUsedMs = this.options.clock.monotonic();
-    if (this.#open.get(open.location) === open) {
+    if (this.options.maxOpen < Infinity && this.#open.get(open.location) === open) {
       this.#open.delete(open.location);
       this.#open.set(open.location, open);
     }
@@ -144,8 +167,7 @@ export class OpenStores {
       this.#closeErrors.set(open.location, error);
       this.options.onCloseError(open.location, error);
     }
-    this.#open.delete(open.location);
-    this.#notify();
+    this.#remove(open);
   }
 
   /** Resolves when a database became unused or was closed. */
@@ -162,9 +184,7 @@ export class OpenStores {
   /** Half of what is left of the budget, so that the first stores get a full buffer and every store gets some. */
   #writeBufferBytes(): number {
     const { writeBufferBytes, totalWriteBufferBytes } = this.options;
-    let used = 0;
-    for (const open of this.#open.values()) used += open.writeBufferBytes;
-    const share = Math.floor((totalWriteBufferBytes - used) / 2);
+    const share = Math.floor((totalWriteBufferBytes - this.#usedWriteBufferBytes) / 2);
     return Math.max(MIN_WRITE_BUFFER_BYTES, Math.min(writeBufferBytes, share));
   }
 

@@ -8,9 +8,9 @@
 import { ConcurrencyLimit } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { findJournal, levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
-import type { DiskSpace, FoundJournal, JournaledStores, StoreFactory } from '@barnabas/store';
-import { Checkpoints, CHECKPOINTS } from './checkpoints.js';
+import { levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
+import type { DiskSpace, StoreFactory } from '@barnabas/store';
+import { Checkpoints } from './checkpoints.js';
 import type { LogConfig } from './log-config.js';
 import type { KeyIndexStore } from './key-index/key-index.js';
 import {
@@ -21,11 +21,13 @@ import {
   parseDirectoryName,
   strayName,
 } from './log-directory.js';
+import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
+import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
 import { logMetrics, sampleLogs } from './log-metrics.js';
 import { mend } from './mend.js';
 import type { LogMetrics } from './log-metrics.js';
-import { OpenStores } from './open-stores.js';
+import type { OpenStores } from './open-stores.js';
 import { verifyLastSegment } from './recovery.js';
 import { corruptLog, failedStorage, nameOf, noSuchDirectory, undecidedLog } from './storage-errors.js';
 import { CorruptEntry } from './stored-batches.js';
@@ -66,9 +68,11 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
     journal === undefined ? encrypted.open(location, how) : journal.openLock(() => encrypted.open(location, how));
   const isIncomplete = journal?.damage !== undefined;
   const checkpoints = await Checkpoints.open({ open }, directory, { ...options, isIncomplete });
-  const journaled = await journal?.begin();
-  const stores = journaled === undefined ? encrypted : encrypt(journaled, directory);
-  const manager = new StoredLogManager(options, stores, checkpoints, journaled);
+  // The journal reports failures only for logs that were used, so the manager exists by then.
+  const onFlushFailed = (location: string, error: unknown): void => manager.flushFailed(location, error);
+  const journaled = journal && (await beginJournal(journal, options, onFlushFailed));
+  const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
+  const manager: StoredLogManager = new StoredLogManager(options, stores, checkpoints, journaled);
   await manager.sweepArrivals();
   await manager.sweepDeleted();
   return manager;
@@ -80,38 +84,6 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
  */
 const SEGMENTS_OF_DISK = 40;
 const MIN_SEGMENT_BYTES = 1024 * 1024;
-
-/** Of the disk: on a small one the journal leaves the room to records. */
-const LARGEST_JOURNAL_SHARE = 0.05;
-
-/** Undefined where each log syncs for itself. */
-async function findJournalOf(
-  directory: string,
-  factory: StoreFactory,
-  { limits, logger }: LogManagerOptions,
-): Promise<FoundJournal | undefined> {
-  const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
-  const { totalBytes = Infinity } = factory.diskNow?.(directory) ?? {};
-  const journal = await findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {
-    maxBytes: Math.min(journalBytes, Math.floor(totalBytes * LARGEST_JOURNAL_SHARE)),
-    maxPutBytes: maxJournaledBytes,
-    minAppends: minJournaledWrites,
-  });
-  if (journal?.damage !== undefined) {
-    logger.error('the journal of a log directory is damaged: the latest records of its logs may be missing', {
-      directory,
-      damage: journal.damage,
-      action: 'check the disk; replicas are compared with their leaders, and partitions without others wait for you',
-    });
-  }
-  if (journal?.isOutdated === true) {
-    logger.warn('the journal of a log directory is older than its logs, and not used', {
-      directory,
-      action: 'none: an earlier release has used the directory since',
-    });
-  }
-  return journal;
-}
 
 type Of = Pick<TopicPartition, 'topicId' | 'partition'>;
 
@@ -159,7 +131,7 @@ export class StoredLogManager implements LogManager {
     private readonly options: LogManagerOptions,
     private readonly factory: StoreFactory,
     readonly checkpoints: Checkpoints,
-    private readonly journaled: JournaledStores | undefined,
+    private readonly journaled: LogJournal | undefined,
   ) {
     this.directory = options.directory;
     const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
@@ -167,21 +139,8 @@ export class StoredLogManager implements LogManager {
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
     this.#cache = new TailCache(this.#limits.tailCacheBytes);
     this.#metrics = logMetrics(options.metrics);
-    this.#stores = new OpenStores({
-      factory,
-      clock: options.clock,
-      timers: options.timers,
-      maxOpen: this.#limits.maxOpenDatabases,
-      idleCloseMs: this.#limits.idleCloseMs,
-      writeBufferBytes: this.#limits.writeBufferBytes,
-      totalWriteBufferBytes: this.#limits.totalWriteBufferBytes,
-      onCloseError: (location, error) =>
-        options.logger.error('a partition database did not close cleanly', {
-          location,
-          error,
-          action: 'check the disk; the log is recovered when it is next used',
-        }),
-    });
+    // A journaled store holds no files. The journal's own pool limits the open databases.
+    this.#stores = openStoresOf(factory, options, journaled === undefined ? this.#limits.maxOpenDatabases : Infinity);
     sampleLogs(options.metrics, () => this.stats());
     this.#scheduleCheckpoint();
   }
@@ -238,6 +197,7 @@ export class StoredLogManager implements LogManager {
   #environmentOf(partition: TopicPartition, home: LogHome<StoredLogManager>): LogEnvironment {
     const { topicId, partition: number } = partition;
     const name = directoryName(partition);
+    let located = { place: home.current, location: home.current.#location(name) };
     return {
       clock: this.options.clock,
       timers: this.options.timers,
@@ -247,11 +207,11 @@ export class StoredLogManager implements LogManager {
       mayUseValueFiles: this.options.mayUseValueFiles ?? (() => true),
       store: {
         use: (work) =>
-          home.use((place) =>
-            place.isUndecided(partition)
-              ? Promise.reject(undecidedLog(partition))
-              : place.#stores.handle(place.#location(name)).use(work),
-          ),
+          home.use((place) => {
+            if (place.isUndecided(partition)) return Promise.reject(undecidedLog(partition));
+            if (located.place !== place) located = { place, location: place.#location(name) };
+            return place.#stores.use(located.location, work);
+          }),
       },
       tail: this.#cache.newTail(),
       keyIndex: {
@@ -292,6 +252,7 @@ export class StoredLogManager implements LogManager {
       await log?.abandon();
       await this.#stores.close(location);
       await this.#keyIndexOf(target).destroy();
+      if (keepMs === undefined) await this.#discardJournaled(target, location);
       if (keepMs === undefined) await this.checkpoints.forget(topicId, partition);
       if (stored === undefined) return;
       const until = this.options.clock.now() + (keepMs ?? 0);
@@ -302,6 +263,24 @@ export class StoredLogManager implements LogManager {
       if (keepMs === undefined) this.#destroyAfter(doomed, log?.config.fileDeleteDelayMs ?? 0);
       else this.#removeStray({ topicId, partition, location: doomed, until });
     });
+  }
+
+  /** A log that is deleted need not get its records from the journal, and a damaged one could not. */
+  async #discardJournaled(log: TopicPartition, location: string): Promise<void> {
+    await this.journaled?.stores.discard(location).catch((error: unknown) => {
+      throw failedStorage(log, error);
+    });
+  }
+
+  /** Records could not be moved from the journal to this database. The journal keeps them. */
+  flushFailed(location: string, error: unknown): void {
+    const parsed = parseDirectoryName(location.slice(this.directory.length + 1));
+    this.options.logger.error('Failed to move records from the journal to a partition log', {
+      location,
+      error,
+      action: 'check the disk; the journal keeps the records, and the broker retries',
+    });
+    if (parsed !== undefined) this.#logs.get(idOf(parsed))?.writeFailed(error);
   }
 
   async storedLogs(): Promise<readonly StoredLog[]> {
@@ -451,7 +430,7 @@ export class StoredLogManager implements LogManager {
   stats(): LogManagerStats {
     return {
       logs: this.#logs.size,
-      openDatabases: this.#stores.size,
+      openDatabases: (this.journaled?.databases ?? this.#stores).size,
       tailCacheBytes: this.#cache.bytes,
       offlineLogs: [...this.#logs.values()].filter((log) => log.offline !== undefined).length,
     };
@@ -475,7 +454,8 @@ export class StoredLogManager implements LogManager {
     const results = await Promise.allSettled(logs.map((log) => log.close()));
     await this.#writeCheckpoints(logs, true);
     await this.#stores.closeAll();
-    await this.journaled?.close();
+    await this.journaled?.stores.close();
+    await this.journaled?.databases.closeAll();
     const failed = results.find((result) => result.status === 'rejected');
     if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined)
       await this.checkpoints.stoppedInOrder(cleanShutdownEpoch);
@@ -597,7 +577,7 @@ export class StoredLogManager implements LogManager {
         )
         .finally(() => {
           if (this.#closed) return;
-          void this.journaled?.tidy();
+          void this.journaled?.stores.tidy();
           this.#scheduleCheckpoint();
         });
     });

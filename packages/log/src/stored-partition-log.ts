@@ -551,6 +551,11 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#maintain(() => this.#reader.verify());
   }
 
+  /** A write in the background has failed: the log goes offline. */
+  writeFailed(error: unknown): void {
+    this.#health.blameWrite(error);
+  }
+
   /** Runs `move`, which brings the databases to another place, while nothing changes the log's shape. */
   relocate(move: () => Promise<void>): Promise<void> {
     return this.#maintain(move);

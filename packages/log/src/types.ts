@@ -427,9 +427,9 @@ export interface LogLimits {
   readonly journalBytes: number;
   /** Segments are closed at this size at the latest; by default a fortieth of the disk. */
   readonly maxSegmentBytes?: number;
-  /** Larger writes are synced by their log: writing them twice would cost more than the sync. */
+  /** Synced writes up to this size always go to the journal. */
   readonly maxJournaledBytes: number;
-  /** Fewer writes at once are synced by their logs: they would share too little. */
+  /** Larger writes go to the journal while at least this many logs receive such writes. */
   readonly minJournaledWrites: number;
   /** A log with more unstable bytes than this is saturated. */
   readonly maxUnstableBytes: number;

@@ -8,8 +8,8 @@
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { ConfigError } from '@barnabas/common/config';
 import { TextFileError, readTextFile } from '@barnabas/common/text';
-import { CHECKPOINTS, isDatabaseOfLog } from '@barnabas/log';
-import { EncryptedObjects, EncryptedStores, levelStoreFactory, logStoreFactory, MasterKeys } from '@barnabas/store';
+import { CHECKPOINTS, isDatabaseOfLog, offlineLogStores } from '@barnabas/log';
+import { EncryptedObjects, EncryptedStores, levelStoreFactory, MasterKeys } from '@barnabas/store';
 import type { ObjectStore, StoreFactory } from '@barnabas/store';
 
 const KEYS_SETTING = 'encryption.keys.location';
@@ -34,7 +34,7 @@ export interface KeysFlag {
 
 /** Databases on the disks of this machine, encrypted or not. */
 export function storesWith(keysFile: string | null = null): StoreFactory {
-  return new EncryptedStores(logStoreFactory, readMasterKeys(keysFile));
+  return new EncryptedStores(offlineLogStores, readMasterKeys(keysFile));
 }
 
 export interface RenewalParts {

@@ -62,7 +62,7 @@ export interface WriteOptions {
   readonly sync: boolean | 'this';
   /**
    * The operations put keys above all that the store has ever had, and other writes leave these keys alone until this
-   * one is done. So a journal may take the place of a sync. Values must not change until the write is done.
+   * one is done. So a journal may take the place of a sync. Keys and values must not change until the write is done.
    */
   readonly appends?: boolean;
   /** Of a write that appends: what it and later ones put is deleted apart from what is there. */
@@ -155,11 +155,17 @@ export interface JournalFiles {
   read(name: string): Promise<Buffer>;
   /** A new file, on disk with its name. */
   create(name: string): Promise<JournalFile>;
+  /** Removes a file durably. */
   remove(name: string): Promise<void>;
+  /** Resolves after the I/O events that are ready now have been handled, so that their appends share one write. */
+  nextTurn?(): Promise<void>;
 }
 
 export interface JournalFile {
-  /** Puts the bytes at the end of the file, on disk. One call at a time; none after one that has failed. */
+  /**
+   * Appends the bytes and syncs them. The caller may reuse the buffer afterwards. One call at a time, and none after a
+   * failed one.
+   */
   append(bytes: Buffer): Promise<void>;
   close(): Promise<void>;
 }

@@ -107,27 +107,38 @@ export function readLog(file: Buffer, { isBehind = false } = {}): LogContent {
   return { records, faults };
 }
 
-/** What a file of so many bytes grows by when LevelDB appends these records. */
+/** The bytes that LevelDB appends for these records to a file of the given size. */
 export function writeLog(records: readonly Buffer[], fileBytes = 0): Buffer {
-  const parts: Buffer[] = [];
-  let position = fileBytes;
-  const put = (part: Buffer): void => {
-    parts.push(part);
-    position += part.length;
-  };
-  for (const record of records) {
-    let written = -1;
-    while (written < record.length) {
-      if (leftInBlock(position) < HEADER_BYTES) put(Buffer.alloc(leftInBlock(position)));
-      const from = Math.max(0, written);
-      const data = record.subarray(from, from + leftInBlock(position) - HEADER_BYTES);
-      const isLast = from + data.length === record.length;
-      put(encodeFragment(written === -1 ? (isLast ? WHOLE : FIRST) : isLast ? LAST : MIDDLE, data));
-      written = from + data.length;
-      if (isLast) break;
+  const target = Buffer.allocUnsafe(records.reduce((sum, { length }) => sum + maxFramedBytes(length), 0));
+  let end = 0;
+  for (const record of records) end = frameRecord(record, target, end, fileBytes);
+  return target.subarray(0, end);
+}
+
+/** An upper bound on the size of a record with its fragment headers and padding. */
+export function maxFramedBytes(recordBytes: number): number {
+  return recordBytes + HEADER_BYTES * (3 + Math.ceil(recordBytes / (BLOCK_BYTES - HEADER_BYTES)));
+}
+
+/** Writes a record's fragments to `target` at `at` and returns their end. `target` begins at `fileBytes` in the file. */
+export function frameRecord(record: Buffer, target: Buffer, at: number, fileBytes: number): number {
+  let end = at;
+  for (let from = 0, isFirst = true; isFirst || from < record.length; isFirst = false) {
+    const padding = leftInBlock(fileBytes + end);
+    if (padding < HEADER_BYTES) {
+      target.fill(0, end, end + padding);
+      end += padding;
     }
+    const length = Math.min(record.length - from, leftInBlock(fileBytes + end) - HEADER_BYTES);
+    const isLast = from + length === record.length;
+    target.writeUInt16LE(length, end + 4);
+    target[end + TYPE_AT] = isFirst ? (isLast ? WHOLE : FIRST) : isLast ? LAST : MIDDLE;
+    target.set(length === record.length ? record : record.subarray(from, from + length), end + HEADER_BYTES);
+    target.writeUInt32LE(mask(crc32c(target.subarray(end + TYPE_AT, end + HEADER_BYTES + length))), end);
+    from += length;
+    end += HEADER_BYTES + length;
   }
-  return Buffer.concat(parts);
+  return end;
 }
 
 interface Gap {
@@ -135,15 +146,6 @@ interface Gap {
   to: number;
   /** Where fragments cannot be read; empty where some of a record's are lacking. */
   readonly unreadable: number[];
-}
-
-function encodeFragment(type: number, data: Buffer): Buffer {
-  const fragment = Buffer.alloc(HEADER_BYTES + data.length);
-  fragment.writeUInt16LE(data.length, 4);
-  fragment.writeUInt8(type, 6);
-  fragment.set(data, HEADER_BYTES);
-  fragment.writeUInt32LE(mask(crc32c(fragment.subarray(6))), 0);
-  return fragment;
 }
 
 function mask(crc: number): number {

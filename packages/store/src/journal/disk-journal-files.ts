@@ -1,22 +1,27 @@
 /**
- * The files of a journal in a directory of their own. A file is written with zeros ahead of what is appended: then most
- * syncs find its blocks and its length on disk, and the file system writes no journal of its own.
+ * The journal's files, in a directory of their own. Small appends write zeros ahead of the data: the following syncs
+ * then change neither the file's length nor its blocks, and the file system does not have to commit its own journal.
  */
-import { constants } from 'node:fs';
+import { constants, write } from 'node:fs';
 import { open, readdir, readFile, rm } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { codeOf, toStoreError } from '../level-errors.js';
 import { makeDirectory } from '../make-directory.js';
 import type { JournalFile, JournalFiles } from '../types.js';
 import { syncFile } from '../write-ahead-files.js';
 
 /** Linux writes and syncs in one call. */
-const SYNCS_ITSELF = process.platform === 'linux';
-const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (SYNCS_ITSELF ? constants.O_DSYNC : 0);
+const HAS_DSYNC = process.platform === 'linux';
+const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (HAS_DSYNC ? constants.O_DSYNC : 0);
 
-/** Written ahead at once. */
-const AHEAD_BYTES = 512 * 1024;
+const PREALLOCATED_BYTES = 512 * 1024;
+/** Larger appends would use up the zeros at once, which only doubles the bytes written. */
+const MAX_PREALLOCATING_APPEND_BYTES = 64 * 1024;
+
+const writeAt = promisify(write);
 
 export class DiskJournalFiles implements JournalFiles {
   constructor(private readonly directory: string) {}
@@ -36,14 +41,27 @@ export class DiskJournalFiles implements JournalFiles {
   create(name: string): Promise<JournalFile> {
     return this.#guard(async () => {
       await makeDirectory(this.directory);
-      const file = new GrowingFile(await open(join(this.directory, name), FLAGS, 0o600));
-      await syncFile(this.directory, 'all');
-      return { append: (bytes) => this.#guard(() => file.append(bytes)), close: () => file.close() };
+      const handle = await open(join(this.directory, name), FLAGS, 0o600);
+      try {
+        await syncFile(this.directory, 'all');
+      } catch (error) {
+        await handle.close();
+        throw error;
+      }
+      const file = new GrowingFile(handle);
+      return { append: (bytes) => this.#guard(() => file.append(bytes)), close: () => this.#guard(() => file.close()) };
     });
   }
 
   remove(name: string): Promise<void> {
-    return this.#guard(() => rm(join(this.directory, name), { force: true }));
+    return this.#guard(async () => {
+      await rm(join(this.directory, name), { force: true });
+      await syncFile(this.directory, 'all');
+    });
+  }
+
+  nextTurn(): Promise<void> {
+    return setImmediate();
   }
 
   async #guard<T>(call: () => Promise<T>): Promise<T> {
@@ -57,21 +75,21 @@ export class DiskJournalFiles implements JournalFiles {
 
 class GrowingFile {
   #end = 0;
-  #writtenTo = 0;
+  #allocatedBytes = 0;
 
   constructor(private readonly file: FileHandle) {}
 
   async append(bytes: Buffer): Promise<void> {
     const end = this.#end + bytes.length;
-    const isAhead = end <= this.#writtenTo;
-    const writtenTo = isAhead ? this.#writtenTo : Math.ceil(end / AHEAD_BYTES) * AHEAD_BYTES;
-    const all = isAhead ? bytes : Buffer.concat([bytes, Buffer.alloc(writtenTo - end)]);
-    for (let done = 0; done < all.length; ) {
-      done += (await this.file.write(all, done, all.length - done, this.#end + done)).bytesWritten;
+    const preallocates = end > this.#allocatedBytes && bytes.length <= MAX_PREALLOCATING_APPEND_BYTES;
+    const length = preallocates ? Math.ceil(end / PREALLOCATED_BYTES) * PREALLOCATED_BYTES - this.#end : bytes.length;
+    const padded = preallocates ? Buffer.concat([bytes], length) : bytes;
+    for (let done = 0; done < length; ) {
+      done += (await writeAt(this.file.fd, padded, done, length - done, this.#end + done)).bytesWritten;
     }
-    if (!SYNCS_ITSELF) await this.file.datasync();
+    if (!HAS_DSYNC) await this.file.datasync();
+    this.#allocatedBytes = Math.max(this.#allocatedBytes, this.#end + length);
     this.#end = end;
-    this.#writtenTo = writtenTo;
   }
 
   close(): Promise<void> {

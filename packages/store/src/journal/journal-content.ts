@@ -1,8 +1,8 @@
 /**
- * What a journal holds when a process finds it: puts that may not have reached their stores. Changes nothing.
+ * Reads the journal that a previous process left, and returns the puts that may not have reached their stores.
  *
- * Each append is on disk before the next one begins. So the last one of a file may be there in parts, after a machine
- * that died or a write that failed. What cannot be read before it is damage.
+ * Each write is synced before the next one begins, so only the last write of a file can be incomplete, after a power
+ * loss or a failed write. Anything unreadable before it is damage.
  */
 import type { Entry, JournalFiles } from '../types.js';
 import { readLog } from '../write-ahead-log.js';
@@ -10,13 +10,13 @@ import type { LogContent } from '../write-ahead-log.js';
 import { decodeJournalRecord } from './journal-records.js';
 import type { JournalRecord } from './journal-records.js';
 
-/** A file without content: a process that knows the journal was opening the directory. */
+/** An empty file that exists while a process that supports the journal opens the directory. */
 export const OPENING = 'opening';
 
 export interface FoundFile {
   readonly name: string;
   readonly bytes: number;
-  /** Of puts in it; -1 without. */
+  /** The sequence of its last puts record, or -1. */
   readonly lastSequence: number;
   readonly stores: ReadonlySet<string>;
 }
@@ -32,11 +32,11 @@ export interface JournalContent {
   readonly files: readonly FoundFile[];
   /** By store, in their order, without those that are settled. */
   readonly puts: ReadonlyMap<string, readonly FoundPuts[]>;
-  /** Above all that were given out. */
+  /** Higher than every sequence used so far. */
   readonly nextSequence: number;
-  /** Where something is damaged: puts may be missing, of any store. */
+  /** Describes damage, if there is any. Puts of any store may then be missing. */
   readonly damage: string | undefined;
-  /** A release without journals has used the stores since: then nothing here counts any more. */
+  /** A release without a journal has used the stores since, so the journal must not be replayed. */
   readonly isOutdated: boolean;
 }
 

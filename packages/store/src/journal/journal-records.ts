@@ -1,13 +1,13 @@
 /**
- * The records of a journal's files, each in a record of LevelDB's log format (write-ahead-log.ts). Pure.
+ * The records of the journal. Each is stored as one record of LevelDB's log format (write-ahead-log.ts). Pure.
  *
- *   begin    1, append, stamp                              the newest one says who may use the journal (journal.ts)
- *   puts     2, append, sequence, store, (key, value) …    what a store was given
- *   settled  3, append, below, store                       puts of the store with lower sequences are in it, on disk
- *   end      4, append                                     nothing follows
+ *   begin    1, append, stamp                              ties the journal to one opening of the directory
+ *   puts     2, append, sequence, store, (key, value) …    one append to a store
+ *   settled  3, append, below, store                       the store has synced its puts with lower sequences
+ *   end      4, append                                     the last record of a file
  *
- * `append` is where in the file the append of this record and its neighbours began: everything before that was on disk
- * by then. The kind is a byte, numbers are uint48, texts and bytes have a uint32 length before them; big-endian.
+ * `append` is the file position at which the write that contains the record began; everything before it was synced by
+ * then. The kind is one byte, numbers are uint48, and strings and bytes have a uint32 length prefix; all big-endian.
  */
 import type { Entry, StoreOperation } from '../types.js';
 
@@ -26,33 +26,48 @@ const NUMBER_BYTES = 6;
 const LENGTH_BYTES = 4;
 const APPEND_AT = 1;
 
-export function encodeBegin(stamp: string): Buffer {
-  return join([headOf(BEGIN), ...sized(Buffer.from(stamp))]);
+/** A record to be written. Its `append` position is known only when its write begins. */
+export type NewRecord =
+  | { readonly kind: 'begin'; readonly stamp: Buffer }
+  | { readonly kind: 'puts'; readonly sequence: number; readonly store: Buffer; readonly puts: readonly Put[] }
+  | { readonly kind: 'settled'; readonly below: number; readonly store: Buffer }
+  | { readonly kind: 'end' };
+
+export type Put = Extract<StoreOperation, { readonly type: 'put' }>;
+
+const KIND_BYTES = { begin: BEGIN, puts: PUTS, settled: SETTLED, end: END } as const;
+const HEAD_BYTES = APPEND_AT + NUMBER_BYTES;
+
+export function encodedBytes(record: NewRecord): number {
+  if (record.kind === 'end') return HEAD_BYTES;
+  if (record.kind === 'begin') return HEAD_BYTES + LENGTH_BYTES + record.stamp.length;
+  let bytes = HEAD_BYTES + NUMBER_BYTES + LENGTH_BYTES + record.store.length;
+  if (record.kind === 'settled') return bytes;
+  for (const { key, value } of record.puts) bytes += 2 * LENGTH_BYTES + key.length + value.length;
+  return bytes;
 }
 
-/** Copies what it is given. */
-export function encodePuts(sequence: number, store: string, puts: readonly StoreOperation[]): Buffer {
-  const parts: Uint8Array[] = [headOf(PUTS), encodeNumber(sequence), ...sized(Buffer.from(store))];
-  for (const put of puts) {
-    if (put.type === 'put') parts.push(...sized(put.key), ...sized(put.value));
+/** Encodes the record at the start of `target`, which has room for encodedBytes(), and returns that part of it. */
+export function encodeJournalRecord(record: NewRecord, append: number, target: Buffer): Buffer {
+  target[0] = KIND_BYTES[record.kind];
+  let end = target.writeUIntBE(append, APPEND_AT, NUMBER_BYTES);
+  if (record.kind === 'begin') end = writeSized(record.stamp, target, end);
+  else if (record.kind !== 'end') {
+    end = target.writeUIntBE(record.kind === 'puts' ? record.sequence : record.below, end, NUMBER_BYTES);
+    end = writeSized(record.store, target, end);
   }
-  return join(parts);
+  if (record.kind === 'puts') {
+    for (const { key, value } of record.puts) end = writeSized(value, target, writeSized(key, target, end));
+  }
+  return target.subarray(0, end);
 }
 
-export function encodeSettled(below: number, store: string): Buffer {
-  return join([headOf(SETTLED), encodeNumber(below), ...sized(Buffer.from(store))]);
+function writeSized(bytes: Uint8Array, target: Buffer, at: number): number {
+  target.set(bytes, target.writeUInt32BE(bytes.length, at));
+  return at + LENGTH_BYTES + bytes.length;
 }
 
-export function encodeEnd(): Buffer {
-  return headOf(END);
-}
-
-/** For each record of an append, once it is known where in the file that begins. */
-export function setAppend(record: Buffer, append: number): void {
-  record.writeUIntBE(append, APPEND_AT, NUMBER_BYTES);
-}
-
-/** Undefined for what this is not. Keys and values are views of the record. */
+/** Returns undefined for anything but a valid record. Keys and values are views of the record. */
 export function decodeJournalRecord(record: Buffer): JournalRecord | undefined {
   const reader = new Reader(record);
   const kind = reader.byte();
@@ -81,23 +96,7 @@ export function decodeJournalRecord(record: Buffer): JournalRecord | undefined {
   }
 }
 
-const headOf = (kind: number): Buffer => Buffer.concat([Buffer.of(kind), Buffer.alloc(NUMBER_BYTES)]);
-
-function encodeNumber(value: number): Buffer {
-  const bytes = Buffer.allocUnsafe(NUMBER_BYTES);
-  bytes.writeUIntBE(value, 0, NUMBER_BYTES);
-  return bytes;
-}
-
-function sized(bytes: Uint8Array): Uint8Array[] {
-  const length = Buffer.allocUnsafe(LENGTH_BYTES);
-  length.writeUInt32BE(bytes.length);
-  return [length, bytes];
-}
-
-const join = (parts: readonly Uint8Array[]): Buffer => Buffer.concat(parts);
-
-/** Reading too far gives nothing and is remembered. */
+/** A read past the end returns an empty value and marks the record as invalid. */
 class Reader {
   #at = 0;
   #hasFailed = false;

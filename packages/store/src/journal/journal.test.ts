@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRandom } from '@barnabas/common';
 import * as fc from 'fast-check';
-import { findJournal, levelStoreFactory, MemoryStoreFactory } from '../index.js';
-import type { JournaledStores, KeyValueStore, StoreFactory, StoreOperation } from '../index.js';
+import { findJournal, levelStoreFactory, MemoryStoreFactory, StoreError, withJournal } from '../index.js';
+import type { DatabasePool, JournaledStores, KeyValueStore, StoreFactory, StoreOperation } from '../index.js';
 import { readJournal } from './journal-content.js';
-import { encodePuts } from './journal-records.js';
+import { encodeJournalRecord } from './journal-records.js';
 import { writeLog } from '../write-ahead-log.js';
 
 const LIMITS = { maxBytes: 1_000_000, maxPutBytes: 100_000, minAppends: 1 };
@@ -19,18 +19,49 @@ const put = (key: number, value: string): StoreOperation => ({
 const keyOf = (key: number): Buffer => Buffer.from(String(key).padStart(6, '0'));
 const SYNCED = { sync: true, appends: true } as const;
 
+/** Keeps every database open until it is told to close it. */
+function poolOf(factory: Pick<StoreFactory, 'open'>, open: Map<string, Promise<KeyValueStore>>): DatabasePool {
+  return {
+    use: async (location, work) => {
+      const store = open.get(location) ?? factory.open(location);
+      open.set(location, store);
+      return work(await store);
+    },
+    close: async (location) => {
+      const store = await open.get(location)?.catch(() => undefined);
+      open.delete(location);
+      await store?.close();
+    },
+  };
+}
+
 /** A directory as a process opens it. */
 async function begin(factory: StoreFactory, directory: string, limits = LIMITS) {
   const lockAt = join(directory, 'lock');
   const found = await findJournal(factory, directory, lockAt, limits);
   if (found === undefined) throw new Error('there is no journal');
   const lock = await found.openLock(() => factory.open(lockAt));
-  return { found, lock, stores: await found.begin() };
+  const databases = new Map<string, Promise<KeyValueStore>>();
+  const failures: string[] = [];
+  const stores = await found.begin({
+    createPool: (opener) => poolOf(opener, databases),
+    isAllowed: () => true,
+    onFlushFailed: (location) => failures.push(location),
+    onJournalFailed: () => failures.push('journal'),
+  });
+  return { found, lock, stores, databases, failures };
 }
 
-async function contentOf(store: KeyValueStore): Promise<string[]> {
-  const { entries } = await store.readChunk({ chunkBytes: 1e9 });
-  return entries.map(({ key, value }) => `${Number(key.toString())}=${value.toString()}`);
+/** By chunks, which flush nothing. */
+async function contentOf(store: KeyValueStore, { reverse = false, chunkBytes = 1e9 } = {}): Promise<string[]> {
+  const found: string[] = [];
+  for (let range = {}; ; ) {
+    const { entries, done } = await store.readChunk({ ...range, reverse, chunkBytes });
+    found.push(...entries.map(({ key, value }) => `${Number(key.toString())}=${value.toString()}`));
+    const last = entries.at(-1)?.key;
+    if (done || last === undefined) return reverse ? found.reverse() : found;
+    range = reverse ? { lt: last } : { gte: Buffer.concat([last, Buffer.alloc(1)]) };
+  }
 }
 
 describe('in memory, with machines that die', () => {
@@ -65,10 +96,10 @@ describe('in memory, with machines that die', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { maxLength: 60, size: 'max' }),
-        fc.constantFrom(600, 1e6),
+        fc.constantFrom(600, 5000, 1e6),
         async (steps, maxBytes) => {
           const memory = new MemoryStoreFactory();
-          const limits = { maxBytes, maxPutBytes: 50, minAppends: 1 };
+          const limits = { maxBytes, maxPutBytes: 50, minAppends: 2 };
           let world = await begin(memory, '/d', limits);
           const open = new Map<number, KeyValueStore>();
           /** By store: what it has, and how much of the end may be missing after a crash. */
@@ -92,6 +123,8 @@ describe('in memory, with machines that die', () => {
               of.entries.push(`${next}=${value}`);
               of.loose = one.synced ? 0 : of.loose + 1;
               next++;
+              const how = { reverse: next % 2 === 0, chunkBytes: next % 3 === 0 ? 30 : 1e9 };
+              expect(await contentOf(await opened(one.store), how)).toEqual(of.entries);
             } else if (one.do === 'cut' && of !== undefined && of.entries.length > 0) {
               const [last] = of.entries.splice(-1);
               await (await opened(one.store)).write([{ type: 'del', key: keyOf(parseInt(last ?? '', 10)) }], {
@@ -163,16 +196,104 @@ describe('in memory, with machines that die', () => {
     expect(appends).toBeLessThanOrEqual(2);
   });
 
-  test('few appends at once are synced by their stores', async () => {
+  test('large appends go to the journal only while many stores receive them', async () => {
     const memory = new MemoryStoreFactory();
-    const { stores } = await begin(memory, '/d', { ...LIMITS, minAppends: 3 });
+    const { stores } = await begin(memory, '/d', { ...LIMITS, maxPutBytes: 10, minAppends: 3 });
     const all = await Promise.all([1, 2, 3].map((name) => stores.open(at(name))));
     for (const one of all) await one.sync();
-    const journaled = async () => (await readJournal(memory.journalFiles('/d'), '1')).puts.size;
-    await Promise.all(all.slice(1).map((one) => one.write([put(1, 'x')], SYNCED)));
-    expect(await journaled()).toBe(0);
-    await Promise.all(all.map((one) => one.write([put(2, 'x')], SYNCED)));
-    expect(await journaled()).toBe(1);
+    const journaled = async () => [...(await readJournal(memory.journalFiles('/d'), '1')).puts.keys()];
+    for (const key of [1, 2]) for (const one of all.slice(1)) await one.write([put(key, 'large value')], SYNCED);
+    expect(await journaled()).toEqual([]);
+    for (const one of all) await one.write([put(3, 'large value')], SYNCED);
+    expect(await journaled()).toEqual(['s1', 's2', 's3']);
+  });
+
+  test('an append does not touch its database, which later gets many in one write', async () => {
+    const { stores, databases } = await begin(new MemoryStoreFactory(), '/d');
+    const one = await stores.open(at(1));
+    await one.sync();
+    const write = jest.spyOn((await databases.get(at(1))) as KeyValueStore, 'write');
+    for (let key = 0; key < 100; key++) await one.write([put(key, 'x')], SYNCED);
+    expect((await one.get(keyOf(42)))?.toString()).toBe('x');
+    expect(write).not.toHaveBeenCalled();
+    await stores.tidy();
+    expect(write.mock.calls.map(([operations]) => operations.length)).toEqual([100]);
+  });
+
+  describe('with a database whose writes fail', () => {
+    const limits = { ...LIMITS, maxBytes: 40_000 };
+
+    /** Store 1 has five acknowledged puts. Its writes are dropped and fail while `disk.isBroken`; syncs succeed. */
+    async function failing() {
+      const memory = new MemoryStoreFactory();
+      const disk = { isBroken: true };
+      const openStore = memory.open.bind(memory);
+      memory.open = async (location, options) => {
+        const store = await openStore(location, options);
+        const write = store.write.bind(store);
+        const fails = () => location === at(1) && disk.isBroken;
+        store.write = (...args) => (fails() ? Promise.reject(new StoreError('io', 'EIO', location)) : write(...args));
+        return store;
+      };
+      const world = await begin(memory, '/d', limits);
+      const one = await world.stores.open(at(1));
+      await one.sync();
+      for (let key = 0; key < 5; key++) await one.write([put(key, 'kept')], SYNCED);
+      await world.stores.tidy();
+      return { ...world, memory, disk, one, expected: [0, 1, 2, 3, 4].map((key) => `${key}=kept`) };
+    }
+
+    test('the failure is final and reported once, and a reopened store gets the puts again', async () => {
+      const { stores, failures, disk, one, expected } = await failing();
+      disk.isBroken = false;
+      await stores.tidy();
+      expect(failures).toEqual([at(1)]);
+      await expect(one.write([put(5, 'x')], SYNCED)).rejects.toThrow('EIO');
+      await expect(one.sync()).rejects.toThrow('EIO');
+      await one.close();
+      expect(await contentOf(await stores.open(at(1)))).toEqual(expected);
+    });
+
+    test('other stores keep using the journal, which stays bounded and keeps the puts through a crash', async () => {
+      const { stores, memory, disk, expected } = await failing();
+      const other = await stores.open(at(2));
+      await other.sync();
+      for (let key = 0; key < 500; key++) {
+        await other.write([put(key, 'x')], SYNCED);
+        await new Promise(setImmediate);
+        expect(stores.journal.bytes).toBeLessThan(limits.maxBytes);
+      }
+      memory.crash(new SeededRandom(1));
+      disk.isBroken = false;
+      const after = await begin(memory, '/d', limits);
+      expect(await contentOf(await after.stores.open(at(1)))).toEqual(expected);
+      expect(await contentOf(await after.stores.open(at(2)))).toHaveLength(500);
+    });
+  });
+
+  test('a journal that cannot be written is reported, and the store syncs the append', async () => {
+    const memory = new MemoryStoreFactory();
+    const files = memory.journalFiles('/d');
+    const create = files.create.bind(files);
+    let isBroken = false;
+    files.create = async (name) => {
+      const file = await create(name);
+      return {
+        close: () => file.close(),
+        append: (bytes) => (isBroken ? Promise.reject(new Error('EIO')) : file.append(bytes)),
+      };
+    };
+    const spy = jest.spyOn(memory, 'journalFiles').mockReturnValue(files);
+    const { stores, failures } = await begin(memory, '/d');
+    const one = await stores.open(at(1));
+    await one.sync();
+    await one.write([put(1, 'a')], SYNCED);
+    isBroken = true;
+    await one.write([put(2, 'b')], SYNCED);
+    expect(failures).toContain('journal');
+    spy.mockRestore();
+    memory.crash();
+    expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(['1=a', '2=b']);
   });
 
   test('a release without journals has used the directory: the journal does not count any more', async () => {
@@ -209,7 +330,8 @@ describe('in memory, with machines that die', () => {
       await (await files.create(name)).append(bytes);
       return readJournal(files, '1');
     };
-    const lastAppend = whole.length - writeLog([encodePuts(19, 's1', [put(19, 'value')])]).length;
+    const last = { kind: 'puts', sequence: 19, store: Buffer.from('s1'), puts: [put(19, 'value') as never] } as const;
+    const lastAppend = whole.length - writeLog([encodeJournalRecord(last, 0, Buffer.alloc(100))]).length;
     await fc.assert(
       fc.asyncProperty(fc.nat(whole.length - 1), fc.nat(7), async (byte, bit) => {
         const bytes = Buffer.from(whole);
@@ -252,7 +374,7 @@ describe('over LevelDB', () => {
   }
 
   async function written(): Promise<{ readonly stores: JournaledStores; readonly expected: string[] }> {
-    const { lock, stores } = await begin(levelStoreFactory, root);
+    const { lock, stores, databases } = await begin(levelStoreFactory, root);
     const one = await stores.open(join(root, 'one'));
     await one.sync();
     const expected: string[] = [];
@@ -261,8 +383,10 @@ describe('over LevelDB', () => {
       await one.write([put(key, value)], SYNCED);
       expected.push(`${key}=${value}`);
     }
-    // As a process that is killed leaves it: nothing is settled, and the files of the journal stay.
-    await (one as unknown as { store: KeyValueStore }).store.close();
+    // As a process leaves it that is killed during a flush: nothing is settled, and the journal's files stay.
+    const database = await databases.get(join(root, 'one'));
+    for (let key = 0; key < 40; key++) await database?.write([put(key, `${key}`.padEnd(700, 'x'))], { sync: false });
+    await database?.close();
     await stores.journal.close();
     await lock.close();
     return { stores, expected };
@@ -291,6 +415,14 @@ describe('over LevelDB', () => {
     await stores.close();
     await lock.close();
     expect(await readdir(join(root, 'journal'))).toEqual([]);
+  });
+
+  test('a tool reads the records that are only in the journal', async () => {
+    const { expected } = await written();
+    await loseWrites('one', (file) => truncate(file, 0));
+    const copy = await withJournal(levelStoreFactory, 'lock').openReadOnly(`${join(root, 'one')}/`);
+    expect(await contentOf(copy)).toEqual(expected);
+    await copy.close();
   });
 
   test('the journal ends in the middle of an append', async () => {

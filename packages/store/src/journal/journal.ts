@@ -1,54 +1,81 @@
 /**
- * A journal that the stores of a directory share: one sync puts on disk what many of them were given meanwhile. Owns its
- * files and the order of what is in them; journaled-stores.ts decides what goes in, and when it may go out.
+ * The write-ahead log that the stores of a directory share. One write and one sync make everything durable that arrived
+ * during the previous write. Owns the files and the order of their records; journaled-stores.ts decides when a file
+ * may be removed.
  *
  * Invariants:
- *   J1  an append begins when the one before it is on disk;
- *   J2  sequences grow, over all files;
- *   J3  files are removed from the oldest on, so that the mark of a store stays for as long as the puts that it settles.
+ *   J1  a write begins only after the previous one is synced;
+ *   J2  sequences increase across all files;
+ *   J3  files are removed oldest first, so a settled record outlives the puts that it cancels.
  */
 import { assert, deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { StoreError } from '../errors.js';
-import type { JournalFile, JournalFiles, StoreOperation } from '../types.js';
-import { writeLog } from '../write-ahead-log.js';
-import { OPENING } from './journal-content.js';
+import type { JournalFile, JournalFiles } from '../types.js';
+import { frameRecord, maxFramedBytes } from '../write-ahead-log.js';
 import type { FoundFile, JournalContent } from './journal-content.js';
-import { encodeBegin, encodeEnd, encodePuts, encodeSettled, setAppend } from './journal-records.js';
+import { encodedBytes, encodeJournalRecord } from './journal-records.js';
+import type { NewRecord, Put } from './journal-records.js';
+
+/** A put counts as at least this many bytes. That bounds the number of puts, and with it the memory of a replay. */
+export const MIN_PUT_WEIGHT = 512;
+/** Further records wait for the next write. */
+const MAX_WRITE_BYTES = 4 * 1024 * 1024;
+
+/** The name of a store within its directory, as a string and encoded. */
+export interface StoreName {
+  readonly text: string;
+  readonly bytes: Buffer;
+}
+
+export interface JournalEvents {
+  readonly onFileEnded: () => void;
+  /** A write failed. Its records are rejected, and the next write begins a new file. */
+  readonly onWriteFailed: (error: unknown) => void;
+}
 
 interface CurrentFile {
   readonly name: string;
   readonly file: JournalFile;
   readonly stores: Set<string>;
-  bytes: number;
+  position: number;
+  weight: number;
   lastSequence: number;
 }
 
-interface Waiting {
-  readonly record: Buffer;
+/** The records of one write. */
+interface Group {
+  readonly records: NewRecord[];
+  readonly stores: string[];
   readonly done: Deferred<void>;
-  readonly puts?: { readonly sequence: number; readonly store: string };
+  weight: number;
+  lastSequence: number;
+  endsFile: boolean;
 }
 
 export class Journal {
-  readonly #older: FoundFile[];
+  readonly #ended: FoundFile[];
   #current: CurrentFile | undefined;
-  #stamp = '';
+  #stamp = Buffer.alloc(0);
   #nextSequence: number;
   #nextFile: number;
-  readonly #waiting: Waiting[] = [];
+  #bytes: number;
+  readonly #groups: Group[] = [];
   #running: Promise<void> | undefined;
   #isClosed = false;
+  /** Reused for each record and each write. */
+  #recordBuffer = Buffer.alloc(0);
+  #writeBuffer = Buffer.alloc(0);
 
   constructor(
     private readonly files: JournalFiles,
     content: JournalContent,
-    /** Bytes after which a file ends. */
+    /** The size at which a file ends. */
     private readonly fileBytes: number,
-    /** A file has ended. */
-    private readonly onEnded: () => void,
+    private readonly events: JournalEvents,
   ) {
-    this.#older = content.isOutdated ? [] : [...content.files];
+    this.#ended = content.isOutdated ? [] : [...content.files];
+    this.#bytes = this.#ended.reduce((sum, file) => sum + file.bytes, 0);
     this.#nextSequence = content.nextSequence;
     this.#nextFile = Number(content.files.at(-1)?.name ?? 0) + 1;
   }
@@ -57,116 +84,147 @@ export class Journal {
     return this.#nextSequence;
   }
 
-  /** Of all its files. */
+  /** The size of all files and of the records that wait to be written. */
   get bytes(): number {
-    return this.#older.reduce((sum, file) => sum + file.bytes, this.#current?.bytes ?? 0);
+    return this.#bytes;
   }
 
-  /** The oldest file, unless it is the one that is written to. */
+  /** The size of the current file, or 0 if it holds no puts. */
+  get currentBytes(): number {
+    return this.#current !== undefined && this.#current.lastSequence >= 0 ? this.#current.weight : 0;
+  }
+
+  /** The oldest file, unless it is still written to. */
   get oldest(): FoundFile | undefined {
-    return this.#older[0];
+    return this.#ended[0];
   }
 
-  /** Says which opening of the directory the journal goes with. */
-  async begin(stamp: string): Promise<void> {
-    this.#stamp = stamp;
-    await this.#append(encodeBegin(stamp));
+  /** Records which opening of the directory the journal belongs to. */
+  begin(stamp: string): Promise<void> {
+    this.#stamp = Buffer.from(stamp);
+    return this.#enqueue({ kind: 'begin', stamp: this.#stamp }, 0).done.promise;
   }
 
-  /** What is given is copied. Puts go to disk in the order of these calls. */
-  put(store: string, puts: readonly StoreOperation[]): Promise<void> {
+  /** Resolves when the puts are synced; they must not change until then. Puts are written in the order of the calls. */
+  put(store: StoreName, puts: readonly Put[]): Promise<void> {
     const sequence = this.#nextSequence++;
-    return this.#append(encodePuts(sequence, store, puts), { sequence, store });
+    const group = this.#enqueue({ kind: 'puts', sequence, store: store.bytes, puts }, puts.length * MIN_PUT_WEIGHT);
+    group.stores.push(store.text);
+    group.lastSequence = sequence;
+    return group.done.promise;
   }
 
-  /** Puts of the store below a sequence are not to be written again. */
-  settled(store: string, below: number): Promise<void> {
-    return this.#append(encodeSettled(below, store));
+  /** Cancels the store's puts below a sequence: they are not replayed. */
+  settled(store: StoreName, below: number): Promise<void> {
+    return this.#enqueue({ kind: 'settled', below, store: store.bytes }, 0).done.promise;
   }
 
-  /** All that is in the oldest file is on disk elsewhere. */
+  /** Ends the current file, so that it can be removed. */
+  endFile(): Promise<void> {
+    const group = this.#enqueue({ kind: 'begin', stamp: this.#stamp }, 0);
+    group.endsFile = true;
+    return group.done.promise;
+  }
+
+  /** Call it once all puts of the oldest file are synced elsewhere. */
   async removeOldest(): Promise<void> {
-    const [oldest] = this.#older;
-    assert(oldest !== undefined, 'a file that is written to is not removed');
+    const [oldest] = this.#ended;
+    assert(oldest !== undefined, 'the current file of the journal is never removed');
     await this.files.remove(oldest.name);
-    this.#older.shift();
+    this.#ended.shift();
+    this.#bytes -= oldest.bytes;
   }
 
-  /** Ends its file; nothing is written afterwards. */
+  /** Finishes the queued writes and ends the current file. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#running;
-    await this.#end();
+    await this.#end(true);
   }
 
-  #append(record: Buffer, puts?: Waiting['puts']): Promise<void> {
-    if (this.#isClosed) return Promise.reject(new StoreError('closed', 'the journal is closed', ''));
-    const done = deferred<void>();
-    this.#waiting.push(puts === undefined ? { record, done } : { record, done, puts });
+  #enqueue(record: NewRecord, minWeight: number): Group {
+    if (this.#isClosed) {
+      const rejected = newGroup();
+      rejected.done.reject(new StoreError('closed', 'the journal is closed', ''));
+      return rejected;
+    }
+    let group = this.#groups.at(-1);
+    if (group === undefined || group.weight >= MAX_WRITE_BYTES) {
+      group = newGroup();
+      this.#groups.push(group);
+    }
+    const weight = Math.max(minWeight, maxFramedBytes(encodedBytes(record)));
+    group.records.push(record);
+    group.weight += weight;
+    this.#bytes += weight;
     this.#running ??= this.#run();
-    return done.promise;
+    return group;
   }
 
   async #run(): Promise<void> {
-    // What comes in the same turn of the event loop shares a sync.
-    await Promise.resolve();
-    while (this.#waiting.length > 0) {
-      const group = this.#waiting.splice(0);
-      try {
-        const current = (this.#current ??= await this.#begun());
-        await this.#write(current, group);
-        for (const { done } of group) done.resolve();
-        if (current.bytes >= this.fileBytes) await this.#end();
-      } catch (error) {
-        // What is behind half an append could not be read: others go to a new file.
-        await this.#end(false);
-        for (const { done } of group) done.reject(error instanceof Error ? error : new Error(String(error)));
-      }
+    while (this.#groups.length > 0) {
+      await this.files.nextTurn?.();
+      const group = this.#groups.shift();
+      if (group !== undefined) await this.#commit(group);
     }
     this.#running = undefined;
   }
 
-  async #begun(): Promise<CurrentFile> {
+  async #commit(group: Group): Promise<void> {
+    try {
+      const current = this.#current ?? (await this.#createFile());
+      // Counted before the write: the records of a failed write may be on disk nevertheless.
+      for (const store of group.stores) current.stores.add(store);
+      current.lastSequence = Math.max(current.lastSequence, group.lastSequence);
+      current.weight += group.weight;
+      // Every file starts with the stamp, because the files before it will be removed.
+      if (current.position === 0) await this.#write(current, [{ kind: 'begin', stamp: this.#stamp }]);
+      await this.#write(current, group.records);
+      if (group.endsFile || current.weight >= this.fileBytes) await this.#end(true);
+      group.done.resolve();
+    } catch (error) {
+      if (this.#current === undefined) this.#bytes -= group.weight;
+      this.events.onWriteFailed(error);
+      // Records after a partial write would be unreadable, and a failed sync is final.
+      await this.#end(false);
+      group.done.reject(error instanceof Error ? error : new Error(String(error)));
+    }
+  }
+
+  async #createFile(): Promise<CurrentFile> {
     const name = String(this.#nextFile++).padStart(10, '0');
     const file = await this.files.create(name);
-    const current = { name, file, stores: new Set<string>(), bytes: 0, lastSequence: -1 };
-    // Each file says it, since those before it are removed.
-    await this.#write(current, [{ record: encodeBegin(this.#stamp), done: deferred<void>() }]);
-    return current;
+    this.#current = { name, file, stores: new Set<string>(), position: 0, weight: 0, lastSequence: -1 };
+    return this.#current;
   }
 
-  async #write(current: CurrentFile, group: readonly Waiting[]): Promise<void> {
-    for (const { record, puts } of group) {
-      setAppend(record, current.bytes);
-      if (puts === undefined) continue;
-      current.stores.add(puts.store);
-      current.lastSequence = puts.sequence;
+  async #write(current: CurrentFile, records: readonly NewRecord[]): Promise<void> {
+    let end = 0;
+    for (const record of records) {
+      const bytes = encodedBytes(record);
+      if (bytes > this.#recordBuffer.length) this.#recordBuffer = Buffer.allocUnsafeSlow(2 * bytes);
+      const needed = end + maxFramedBytes(bytes);
+      if (needed > this.#writeBuffer.length) this.#writeBuffer = Buffer.concat([this.#writeBuffer], 2 * needed);
+      const encoded = encodeJournalRecord(record, current.position, this.#recordBuffer);
+      end = frameRecord(encoded, this.#writeBuffer, end, current.position);
     }
-    const records = group.map(({ record }) => record);
-    const bytes = writeLog(records, current.bytes);
-    await current.file.append(bytes);
-    current.bytes += bytes.length;
+    await current.file.append(this.#writeBuffer.subarray(0, end));
+    current.position += end;
   }
 
-  /** The next append begins a new file. */
-  async #end(isWhole = true): Promise<void> {
+  /** The next write creates a new file. The records are synced by now, so a failure here loses nothing. */
+  async #end(writesEnd: boolean): Promise<void> {
     const current = this.#current;
     if (current === undefined) return;
     this.#current = undefined;
-    const { name, file, bytes, lastSequence, stores } = current;
-    this.#older.push({ name, bytes, lastSequence, stores });
-    if (isWhole) await this.#write(current, [{ record: encodeEnd(), done: deferred<void>() }]).catch(() => undefined);
-    await file.close().catch(() => undefined);
-    if (!this.#isClosed) this.onEnded();
+    const { name, file, weight, lastSequence, stores } = current;
+    if (writesEnd) await this.#write(current, [{ kind: 'end' }]).catch(this.events.onWriteFailed);
+    await file.close().catch(this.events.onWriteFailed);
+    this.#ended.push({ name, bytes: weight, lastSequence, stores });
+    if (!this.#isClosed) this.events.onFileEnded();
   }
 }
 
-/** Runs with a sign that a process which knows journals opens the directory: a crash in it leaves the journal valid. */
-export async function whileOpening<T>(files: JournalFiles, open: () => Promise<T>): Promise<T> {
-  if (!(await files.list()).includes(OPENING)) await (await files.create(OPENING)).close();
-  return open();
-}
-
-export function opened(files: JournalFiles): Promise<void> {
-  return files.remove(OPENING);
+function newGroup(): Group {
+  return { records: [], stores: [], done: deferred<void>(), weight: 0, lastSequence: -1, endsFile: false };
 }

@@ -1,208 +1,167 @@
 /**
- * A store whose synced appends go to a journal, and to the store itself without a sync. So appends to many stores of a
- * disk share syncs. Everything else goes to the store as it is.
- *
- * Invariants:
- *   JS1  an append that was acknowledged as synced is on disk: in the journal, or in the store;
- *   JS2  the journal restores no key that was changed or deleted since. So before a write changes keys that the journal
- *        has puts for, the store is synced and those puts are marked as settled.
+ * A store whose synced appends are acknowledged from the journal and reach the database later (write-back-database.ts).
+ * Reads see them in memory until then. Other writes go to the database, after the pending puts that they might touch.
+ * The database is open only while it is needed, so a store that only takes small appends holds no files.
  */
+import { deferred, InvariantError } from '@barnabas/common';
 import { StoreError } from '../errors.js';
 import { copyOf, sizeOf } from '../operations.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../types.js';
-import type { Journal } from './journal.js';
-
-/** What a journal knows of a store, open or not. */
-export interface Place {
-  /** Its name in the journal. */
-  readonly name: string;
-  /** The sequence of its last puts in the journal; -1 without. */
-  last: number;
-  /** Puts below this sequence are in the store, on disk. */
-  settled: number;
-  /** The lowest key of puts that no mark says to be settled. */
-  lowest: Uint8Array | undefined;
-  /** A write to the store has failed: it may lack what the journal has. */
-  isTorn: boolean;
-}
-
-/** Which synced appends go to the journal. */
-export interface JournalOptions {
-  /** The journal takes about so much of the disk at most; further appends are synced by their stores. 0: all of them. */
-  readonly maxBytes: number;
-  /** Larger appends are synced by their stores: writing them twice would cost more than the sync. */
-  readonly maxPutBytes: number;
-  /** Fewer appends at once are synced by their stores: they would share too little. */
-  readonly minAppends: number;
-}
+import type { Put } from './journal-records.js';
+import type { WriteBackDatabase } from './write-back-database.js';
 
 export interface JournaledStoreOptions {
-  readonly journal: Journal;
-  readonly place: Place;
-  readonly limits: JournalOptions;
-  /** Of all stores: synced appends under way. */
-  readonly load: { appends: number };
-  readonly onClosed: () => void;
+  /** Whether an append of this size goes to the journal. */
+  readonly isJournaled: (bytes: number) => boolean;
+  /** Starts a flush in the background. */
+  readonly flushSoon: () => void;
+  readonly close: () => Promise<void>;
 }
 
+/** Pending puts of this size are worth a write and a sync of their own. */
+const FLUSH_BYTES = 1024 * 1024;
+
 export class JournaledStore implements KeyValueStore {
-  /** Journaled appends that are on their way to the store. */
-  readonly #arriving = new Set<Promise<void>>();
-  /**
-   * Appends so far that were not to be synced at once, and are in no journal; and those of them that were synced since.
-   * Begins at 1: the process that had the store open before may have left unsynced appends.
-   */
+  /** Direct appends in flight. Later appends follow them directly, so that the database gets its keys in order. */
+  #directAppends = 0;
+  /** Unsynced appends so far, and how many of them were synced since. The previous process may have left one. */
   #unsynced = 1;
   #syncedOfThem = 0;
-  #isClosed = false;
-  #settling: Promise<void> = Promise.resolve();
-  /** While a mark is made: the lowest key of puts that it does not cover. */
-  #marking: { lowest: Uint8Array | undefined } | undefined;
+  #lastJournaled: Promise<void> = Promise.resolve();
+  #closing: Promise<void> | undefined;
 
   constructor(
-    private readonly store: KeyValueStore,
+    private readonly database: WriteBackDatabase,
     private readonly options: JournaledStoreOptions,
   ) {}
 
-  get(key: Uint8Array): Promise<Buffer | undefined> {
-    return this.store.get(key);
+  async get(key: Uint8Array): Promise<Buffer | undefined> {
+    this.#mustBeUsable();
+    const [pending] = this.database.pending.readChunk({ gte: key, limit: 1, chunkBytes: 1 }).entries;
+    return pending?.key.equals(key) === true ? pending.value : this.database.read((store) => store.get(key));
   }
 
-  getSync(key: Uint8Array): Buffer | undefined {
-    return this.store.getSync(key);
+  getSync(): never {
+    throw new InvariantError('a journaled store has no synchronous reads, because its database may be closed');
   }
 
-  readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
-    return this.store.readChunk(options);
-  }
-
-  read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
-    return this.store.read(options);
-  }
-
-  async write(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
-    if (options.appends !== true) {
-      if (!this.#mayTouch(highestOf(operations))) return this.store.write(operations, options);
-      const copies = operations.map(copyOf);
-      await this.settle({ isMarked: true });
-      return this.store.write(copies, options);
+  /** A chunk comes either from the database or from memory. */
+  async readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
+    const { pending } = this.database;
+    for (let range = options; ; ) {
+      this.#mustBeUsable();
+      const boundary = pending.isReachedBy(range) ? pending.firstKey : undefined;
+      if (boundary === undefined) return this.database.read((store) => store.readChunk(range));
+      if (range.gte !== undefined && boundary.compare(range.gte) <= 0) return pending.readChunk(range);
+      if (range.reverse === true) return { entries: pending.readChunk(range).entries, done: false };
+      const { entries } = await this.database.read((store) => store.readChunk({ ...range, lt: boundary }));
+      if (entries.length > 0) return { entries, done: false };
+      range = { ...range, gte: boundary };
     }
-    if (options.sync === false) {
-      await this.store.write(operations, options);
-      this.#unsynced++;
-      return;
-    }
-    const { load } = this.options;
-    load.appends++;
+  }
+
+  async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
+    await this.#flushIfReached(options);
+    const [opened, finished] = [deferred<KeyValueStore>(), deferred<void>()];
+    this.database
+      .read((store) => {
+        opened.resolve(store);
+        return finished.promise;
+      })
+      .catch(opened.reject);
     try {
-      await this.#append(operations, options);
+      yield* (await opened.promise).read(options);
     } finally {
-      load.appends--;
+      finished.resolve();
     }
+  }
+
+  write(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
+    const { database } = this;
+    if (options.appends !== true || operations.length === 0) return this.#change(operations.map(copyOf), options);
+    const isUsable = this.#closing === undefined && database.failure === undefined;
+    const mayJournal = options.sync !== false && this.#syncedOfThem === this.#unsynced;
+    if (!isUsable || !mayJournal || !this.options.isJournaled(sizeOf(operations)) || this.#directAppends > 0) {
+      return this.#appendDirectly(operations, options);
+    }
+    // If the journal cannot be written, the database syncs the puts instead.
+    this.#lastJournaled = database.append(operations as readonly Put[], options).catch(this.#flush);
+    if (database.pending.bytes >= FLUSH_BYTES && database.isIdle) this.options.flushSoon();
+    return this.#lastJournaled;
   }
 
   async sync(): Promise<void> {
+    this.#mustBeUsable();
     const unsynced = this.#unsynced;
-    await this.store.sync();
+    await this.#lastJournaled;
+    await this.database.write((store) => store.sync());
     this.#syncedOfThem = unsynced;
   }
 
   async clear(range: KeyRange): Promise<void> {
-    const { lowest } = this.options.place;
-    const isBelow = range.lt !== undefined && lowest !== undefined && Buffer.compare(range.lt, lowest) <= 0;
-    if (!isBelow) await this.settle({ isMarked: true });
-    return this.store.clear(range);
+    this.#mustBeUsable();
+    const { lowestKey } = this.database;
+    if (lowestKey !== undefined && (range.lt === undefined || lowestKey.compare(range.lt) < 0)) await this.#settle();
+    await this.database.write((store) => store.clear(range));
   }
 
-  compactRange(range: KeyRange): Promise<void> {
-    return this.store.compactRange(range);
+  async compactRange(range: KeyRange): Promise<void> {
+    this.#mustBeUsable();
+    await this.database.write((store) => store.compactRange(range));
   }
 
-  approximateSize(range: KeyRange): Promise<number> {
-    return this.store.approximateSize(range);
+  async approximateSize(range: KeyRange): Promise<number> {
+    await this.#flushIfReached(range);
+    return this.database.read((store) => store.approximateSize(range));
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
+  close(): Promise<void> {
+    this.#closing ??= this.options.close();
+    return this.#closing;
+  }
+
+  async #appendDirectly(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
+    this.#mustBeUsable();
+    const { database } = this;
+    const unsynced = this.#unsynced;
+    // A synced append also promises the appends before it. The journal's are synced by the flush.
+    const sync = options.sync === false ? false : this.#syncedOfThem < unsynced ? true : 'this';
+    this.#directAppends++;
     try {
-      await this.settle({ isMarked: false });
+      if (database.pending.length > 0 || !database.isIdle) await this.#flush();
+      await database.write((store) => store.write(operations, { ...options, sync }));
     } finally {
-      await this.store.close();
-      this.options.onClosed();
+      this.#directAppends--;
     }
+    if (sync === false) this.#unsynced++;
+    else if (sync === true) this.#syncedOfThem = unsynced;
   }
 
-  /**
-   * Syncs what the journal has for this store so far. With a mark the journal does not give it back either, and the
-   * keys may be changed.
-   */
-  settle({ isMarked }: { readonly isMarked: boolean }): Promise<void> {
-    const settled = this.#settling.then(() => this.#settle(isMarked));
-    this.#settling = settled.catch(() => undefined);
-    return settled;
+  async #change(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
+    this.#mustBeUsable();
+    const { lowestKey } = this.database;
+    if (lowestKey !== undefined && operations.some(({ key }) => lowestKey.compare(key) <= 0)) await this.#settle();
+    await this.database.write((store) => store.write(operations, options));
   }
 
-  async #settle(isMarked: boolean): Promise<void> {
-    const { journal, place } = this.options;
-    const isNeeded = isMarked ? place.lowest !== undefined || place.isTorn : place.last >= place.settled;
-    if (!isNeeded) return;
-    const below = journal.nextSequence;
-    const marking = { lowest: undefined };
-    if (isMarked) this.#marking = marking;
-    try {
-      await Promise.all(this.#arriving);
-      if (place.last >= place.settled) await this.store.sync();
-      place.settled = below;
-      if (!isMarked) return;
-      await journal.settled(place.name, below);
-      place.lowest = marking.lowest;
-      place.isTorn = false;
-    } finally {
-      if (isMarked) this.#marking = undefined;
-    }
+  readonly #flush = (): Promise<void> => this.database.enqueue(() => this.database.flush());
+
+  async #flushIfReached(range: KeyRange): Promise<void> {
+    this.#mustBeUsable();
+    if (this.database.pending.isReachedBy(range)) await this.#flush();
   }
 
-  /** Whether a key is among those that the journal has puts for, or above them. */
-  #mayTouch(highest: Uint8Array | undefined): boolean {
-    const { lowest } = this.options.place;
-    return highest !== undefined && lowest !== undefined && Buffer.compare(highest, lowest) >= 0;
-  }
-
-  async #append(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
-    const { journal, place, limits, load } = this.options;
-    if (this.#isClosed) throw new StoreError('closed', `the store ${place.name} is closed`, place.name);
-    if (this.#syncedOfThem < this.#unsynced) {
-      // A synced append has all before it synced, and those are in no journal.
-      const unsynced = this.#unsynced;
-      await this.store.write(operations, { ...options, sync: true });
-      this.#syncedOfThem = unsynced;
-      return;
-    }
-    const isShared = load.appends >= limits.minAppends && journal.bytes < limits.maxBytes;
-    if (!isShared || sizeOf(operations) > limits.maxPutBytes)
-      return this.store.write(operations, { ...options, sync: 'this' });
-    const lowest = Buffer.from(operations[0]?.key ?? []);
-    place.lowest ??= lowest;
-    if (this.#marking !== undefined) this.#marking.lowest ??= lowest;
-    place.last = journal.nextSequence;
-    const journaled = journal.put(place.name, operations).then(
-      () => true,
-      () => false,
-    );
-    const stored = this.store.write(operations, { sync: false });
-    const arriving = stored.catch(() => {
-      place.isTorn = true;
+  /** Afterwards the keys that were appended so far may be changed. */
+  #settle(): Promise<void> {
+    return this.database.enqueue(async () => {
+      await this.database.flush();
+      await this.database.cancelFlushed();
     });
-    this.#arriving.add(arriving);
-    void arriving.then(() => this.#arriving.delete(arriving));
-    await stored;
-    // A journal that cannot be written costs no record.
-    if (!(await journaled)) await this.store.sync();
   }
-}
 
-function highestOf(operations: readonly StoreOperation[]): Uint8Array | undefined {
-  let highest: Uint8Array | undefined;
-  for (const { key } of operations) if (highest === undefined || Buffer.compare(key, highest) > 0) highest = key;
-  return highest;
+  #mustBeUsable(): void {
+    const { failure, location } = this.database;
+    if (this.#closing !== undefined) throw new StoreError('closed', `the database at ${location} is closed`, location);
+    if (failure !== undefined) throw failure;
+  }
 }

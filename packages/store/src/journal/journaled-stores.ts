@@ -1,119 +1,120 @@
 /**
- * The stores of a directory with a journal that they share (journaled-store.ts). What a crash has left in the journal
- * goes to a store when it is opened.
+ * The stores of a directory and the journal that they share. Owns when pending puts are flushed and when the journal's
+ * files are removed. Puts that a crash left in the journal are replayed when their store is opened.
  *
- * Owns: which files of the journal are still needed. A file goes once the stores that have puts in it are synced.
+ * A database is flushed when it has 1 MiB pending (journaled-store.ts), when the journal is half full and its oldest
+ * file holds puts of the database, and otherwise by tidy(), the longest waiting first.
  */
-import { assert } from '@barnabas/common';
-import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory, StoreOperation } from '../types.js';
-import { readJournal } from './journal-content.js';
-import type { FoundFile, FoundPuts, JournalContent } from './journal-content.js';
-import { Journal, opened, whileOpening } from './journal.js';
+import { StoreError } from '../errors.js';
+import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory } from '../types.js';
+import type { FoundFile, JournalContent } from './journal-content.js';
+import { JournalPolicy } from './journal-policy.js';
+import type { JournalOptions } from './journal-policy.js';
+import { Journal } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
-import type { JournalOptions, Place } from './journaled-store.js';
+import { ChunkPool } from './pending-puts.js';
+import { WriteBackDatabase } from './write-back-database.js';
+import type { DatabasePool, WriteBackParts } from './write-back-database.js';
 
-/** The journal of a directory as it is found, before the store is opened that locks the directory. */
-export interface FoundJournal {
-  /** Where puts may be missing, of any store. */
-  readonly damage: string | undefined;
-  /** A release without journals has used the directory since: what is in it does not count. */
-  readonly isOutdated: boolean;
-  /** Opens the store that locks the directory, at any time. */
-  openLock(open: () => Promise<KeyValueStore>): Promise<KeyValueStore>;
-  /** Once the directory is locked. */
-  begin(): Promise<JournaledStores>;
+export interface JournalEnvironment {
+  /** Creates the pool through which the databases are opened. */
+  readonly createPool: (databases: Pick<StoreFactory, 'open'>) => DatabasePool;
+  /** False while the cluster may be rolled back to a release that does not replay the journal. */
+  readonly isAllowed: () => boolean;
+  /** Pending puts could not be written to this database. The journal keeps them. */
+  readonly onFlushFailed: (location: string, error: unknown) => void;
+  /** A file of the journal could not be written or removed. No acknowledged put is lost. */
+  readonly onJournalFailed: (error: unknown) => void;
 }
 
 const FILES = 4;
-
-/** Undefined where there is no journal, and is to be none. `lock` is the location of the store that locks the directory. */
-export async function findJournal(
-  factory: StoreFactory,
-  directory: string,
-  lock: string,
-  options: JournalOptions,
-): Promise<FoundJournal | undefined> {
-  const files = factory.journalFiles?.(directory);
-  if (files === undefined) return undefined;
-  // Forgotten once the stores have it: it holds all that was read.
-  let content: JournalContent | undefined = await readJournal(files, await factory.stampOf?.(lock));
-  const { damage, isOutdated } = content;
-  if (options.maxBytes === 0 && content.files.length === 0) return undefined;
-  const stamp = async (): Promise<string> => (await factory.stampOf?.(lock)) ?? '';
-  let stores: JournaledStores | undefined;
-  return {
-    damage,
-    isOutdated,
-    openLock: async (open) => {
-      const store = await whileOpening(files, open);
-      // Where it cannot be written down, the sign of the opening stays.
-      await stores?.journal.begin(await stamp()).then(
-        () => opened(files),
-        () => undefined,
-      );
-      return store;
-    },
-    begin: async () => {
-      assert(content !== undefined, 'a journal begins once');
-      // Before the journal is valid again.
-      if (isOutdated) for (const { name } of content.files) await files.remove(name);
-      stores = new JournaledStores(factory, directory, files, content, options);
-      content = undefined;
-      await stores.journal.begin(await stamp());
-      await opened(files);
-      return stores;
-    },
-  };
-}
-
-interface KnownPlace extends Place {
-  /** What a crash has left in the journal, and is not in the store yet. */
-  left: readonly FoundPuts[];
-  store: JournaledStore | undefined;
-  /** Opens, moves and deletions: one at a time. */
-  turn: Promise<unknown>;
-  waiting: number;
-}
+/** More concurrent flushes would delay the journal's own syncs. */
+const CONCURRENT_FLUSHES = 4;
+/** Limits the work of one tidy() on a broker with thousands of slow partitions. */
+const FLUSHES_PER_TIDY = 100;
+/** tidy() ends the current file at this size if nothing is pending, and after this many calls in any case. */
+const IDLE_FILE_BYTES = 1024 * 1024;
+const TIDIES_PER_FILE = 12;
 
 export class JournaledStores implements StoreFactory {
   readonly journal: Journal;
-  readonly #places = new Map<string, KnownPlace>();
-  readonly #load = { appends: 0 };
+  readonly #databases = new Map<string, WriteBackDatabase>();
+  readonly #open = new Set<WriteBackDatabase>();
+  /** Databases whose last background flush failed. */
+  readonly #failing = new Set<WriteBackDatabase>();
+  readonly #parts: WriteBackParts;
+  readonly #policy: JournalPolicy;
   #tidying: Promise<void> | undefined;
+  #releasing: Promise<void> | undefined;
+  #tidiesOfFile = 0;
 
   constructor(
     private readonly factory: StoreFactory,
     private readonly directory: string,
-    files: JournalFiles,
-    content: JournalContent,
+    found: { readonly files: JournalFiles; readonly content: JournalContent },
     private readonly options: JournalOptions,
+    private readonly environment: JournalEnvironment,
   ) {
-    this.journal = new Journal(files, content, Math.ceil(options.maxBytes / FILES), () => void this.tidy());
-    for (const [name, left] of content.puts) {
-      const place = this.#placeOf(name);
-      place.left = left;
-      place.last = left.at(-1)?.sequence ?? -1;
-      place.lowest = left[0]?.puts[0]?.key;
-    }
+    this.journal = new Journal(found.files, found.content, Math.ceil(options.maxBytes / FILES), {
+      onFileEnded: () => {
+        this.#tidiesOfFile = 0;
+        void this.#release();
+      },
+      onWriteFailed: environment.onJournalFailed,
+    });
+    this.#policy = new JournalPolicy(options);
+    const pool = environment.createPool({
+      open: (location, how) => {
+        const { needsReplay, pending, createIfMissing } = this.#databaseAt(location);
+        return factory.open(location, { ...how, createIfMissing, isBehind: needsReplay && pending.length > 0 });
+      },
+    });
+    this.#parts = { journal: this.journal, pool, chunks: new ChunkPool(), dirty: new Set() };
+    for (const [name, puts] of found.content.puts) this.#databaseAt(`${directory}/${name}`).recover(puts);
   }
 
-  open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
-    return this.#inTurn(location, (place) => this.#open(location, place, options));
+  open(location: string, { createIfMissing = true }: OpenOptions = {}): Promise<KeyValueStore> {
+    const database = this.#databaseAt(location);
+    return database.enqueue(async () => {
+      if (this.#open.has(database)) throw new StoreError('locked', `${location} is in use: close it first`, location);
+      database.createIfMissing = createIfMissing;
+      try {
+        await (database.needsReplay ? database.replay() : database.read(() => Promise.resolve()));
+      } catch (error) {
+        await this.#parts.pool.close(location);
+        throw error;
+      } finally {
+        database.createIfMissing = true;
+      }
+      this.#failing.delete(database);
+      this.#open.add(database);
+      return new JournaledStore(database, {
+        isJournaled: (bytes) =>
+          this.environment.isAllowed() && this.#policy.takes(database.name.text, bytes, this.journal.bytes),
+        flushSoon: () => void this.#flush(database),
+        close: () => database.enqueue(() => this.#close(database)),
+      });
+    });
   }
 
   openReadOnly(location: string): Promise<KeyValueStore> {
     return this.factory.openReadOnly(location);
   }
 
+  /** Drops the pending puts of a closed store that is about to be deleted. */
+  discard(location: string): Promise<void> {
+    return this.#whileClosed(location, (database) => database.discard());
+  }
+
   destroy(location: string): Promise<void> {
-    return this.#inTurn(location, async (place) => {
-      await this.#forget(place);
+    return this.#whileClosed(location, async (database) => {
+      await database.discard();
       await this.factory.destroy(location);
     });
   }
 
   salvage(location: string): Promise<void> {
-    return this.factory.salvage?.(location) ?? Promise.resolve();
+    return this.#whileClosed(location, async () => this.factory.salvage?.(location));
   }
 
   list(directory: string): Promise<string[]> {
@@ -121,138 +122,151 @@ export class JournaledStores implements StoreFactory {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#inTurn(from, async (place) => {
-      await this.#complete(from, place);
-      await this.#forget(place);
+    return this.#whileClosed(from, async (database) => {
+      await this.#flushNow(database);
+      await database.discard();
       await this.factory.rename(from, to);
     });
   }
 
   async copy(from: string, to: string, signal?: AbortSignal): Promise<number> {
-    await this.#inTurn(from, (place) => this.#complete(from, place));
+    const database = this.#databaseAt(from);
+    await database.enqueue(() => this.#flushNow(database));
     return this.factory.copy(from, to, signal);
   }
 
-  sizeOf(location: string): Promise<number> {
-    return this.factory.sizeOf(location);
+  async sizeOf(location: string): Promise<number> {
+    return (await this.factory.sizeOf(location)) + (this.#databases.get(this.#nameOf(location))?.pending.bytes ?? 0);
   }
 
   diskOf(directory: string): Promise<DiskSpace | undefined> {
     return this.factory.diskOf(directory);
   }
 
-  /** Takes the oldest files of the journal away, as far as they have ended. Never rejects: what fails is tried again. */
+  /** Call it every few seconds. It never rejects: failures are reported, and the next call tries again. */
   tidy(): Promise<void> {
-    this.#tidying ??= this.#tidy()
-      .catch(() => undefined)
-      .finally(() => {
-        this.#tidying = undefined;
-      });
+    this.#tidying ??= this.#tidy().finally(() => {
+      this.#tidying = undefined;
+    });
     return this.#tidying;
   }
 
-  /** Once all stores are closed. Leaves no journal, unless a store cannot take what is in it. */
+  /** Call it after all stores are closed. No journal remains, unless a database cannot take its pending puts. */
   async close(): Promise<void> {
     await this.#tidying;
+    await this.#flushAll([...this.#parts.dirty], CONCURRENT_FLUSHES);
+    await this.#releasing;
     await this.journal.close();
-    await this.tidy();
+    await this.#releasing;
+    await this.#release();
+  }
+
+  async #close(database: WriteBackDatabase): Promise<void> {
+    try {
+      if (database.failure === undefined) await database.flush();
+    } finally {
+      this.#open.delete(database);
+      // Whatever is left may be in the database in part.
+      database.needsReplay ||= database.pending.length > 0;
+      await this.#parts.pool.close(database.location);
+    }
   }
 
   async #tidy(): Promise<void> {
-    for (let file = this.journal.oldest; file !== undefined; file = this.journal.oldest) {
-      for (const name of file.stores) await this.#settle(name, file);
-      await this.journal.removeOldest();
-      for (const name of file.stores) this.#leave(name, file);
+    const { dirty, chunks } = this.#parts;
+    chunks.trim();
+    await this.#flushAll([...dirty].slice(0, FLUSHES_PER_TIDY), 1);
+    const { currentBytes } = this.journal;
+    const isOld = currentBytes > 0 && ++this.#tidiesOfFile >= TIDIES_PER_FILE;
+    // The journal reports its own failure.
+    if (isOld || (dirty.size === 0 && currentBytes >= IDLE_FILE_BYTES))
+      await this.journal.endFile().catch(() => undefined);
+    await this.#release();
+    for (const [name, database] of this.#databases) {
+      const isNeeded = database.lowestKey !== undefined || database.needsReplay || this.#open.has(database);
+      if (!isNeeded && database.isIdle) this.#databases.delete(name);
     }
   }
 
-  /** Has what the file holds for a store synced there. */
-  async #settle(name: string, { lastSequence }: FoundFile): Promise<void> {
-    const place = this.#places.get(name);
-    if (place === undefined || place.settled > Math.min(place.last, lastSequence)) return;
-    const { store } = place;
-    if (store !== undefined) return store.settle({ isMarked: false });
-    const location = this.#locationOf(name);
-    return this.#inTurn(location, () => this.#complete(location, place));
+  #release(): Promise<void> {
+    this.#releasing ??= this.#removeFiles()
+      .catch(this.environment.onJournalFailed)
+      .finally(() => {
+        this.#releasing = undefined;
+      });
+    return this.#releasing;
   }
 
-  /** The journal has nothing of the store any more, if its last puts were in the file. */
-  #leave(name: string, { lastSequence }: FoundFile): void {
-    const place = this.#places.get(name);
-    if (place === undefined || place.last > lastSequence) return;
-    place.lowest = undefined;
-    if (place.store === undefined && !place.isTorn && place.waiting === 0) this.#places.delete(name);
-  }
-
-  async #open(location: string, place: KnownPlace, options: OpenOptions): Promise<JournaledStore> {
-    const isBehind = place.left.length > 0;
-    const inner = await this.factory.open(location, isBehind ? { ...options, isBehind } : options);
-    const store: JournaledStore = new JournaledStore(inner, {
-      journal: this.journal,
-      place,
-      load: this.#load,
-      limits: this.options,
-      onClosed: () => {
-        if (place.store === store) place.store = undefined;
-      },
-    });
-    try {
-      for (const { puts } of place.left) {
-        const operations = puts.map(({ key, value }): StoreOperation => ({ type: 'put', key, value }));
-        await inner.write(operations, { sync: false });
+  async #removeFiles(): Promise<void> {
+    const { journal, options } = this;
+    for (let file = journal.oldest; file !== undefined; file = journal.oldest) {
+      if (this.#retaining(file).length > 0) {
+        if (journal.bytes < options.maxBytes / 2) return;
+        await this.#flushAll(this.#retaining(file), CONCURRENT_FLUSHES);
+        const failing = [...this.#parts.dirty].filter((database) => this.#failing.has(database));
+        if (failing.reduce((sum, { weight }) => sum + weight, 0) > options.maxBytes / FILES) return;
+        for (const database of this.#retaining(file)) await database.enqueue(() => database.carryForward());
       }
-      place.left = [];
-      // An append has failed since the journal took it: the log that is read now may go on without it.
-      if (place.isTorn) await store.settle({ isMarked: true });
-    } catch (error) {
-      await inner.close();
-      throw error;
+      await journal.removeOldest();
     }
-    place.store = store;
-    return store;
   }
 
-  /** A closed store is synced, and has what the journal had for it. */
-  async #complete(location: string, place: KnownPlace): Promise<void> {
-    if (place.store !== undefined || place.last < place.settled) return;
-    const store = await this.#open(location, place, {});
-    await store.close();
+  /** The databases that still need puts in this file. */
+  #retaining({ stores, lastSequence }: FoundFile): WriteBackDatabase[] {
+    return [...stores].flatMap((name) => {
+      const database = this.#databases.get(name);
+      return database !== undefined && database.pending.length > 0 && database.settledBelow <= lastSequence
+        ? [database]
+        : [];
+    });
   }
 
-  /** Whatever is at the location next, the journal has nothing for it. */
-  async #forget(place: KnownPlace): Promise<void> {
-    const below = this.journal.nextSequence;
-    if (place.lowest !== undefined || place.isTorn) await this.journal.settled(place.name, below);
-    Object.assign(place, { left: [], settled: below, lowest: undefined, isTorn: false });
-  }
-
-  #placeOf(name: string): KnownPlace {
-    const known = this.#places.get(name);
-    if (known !== undefined) return known;
-    const place: KnownPlace = {
-      name,
-      last: -1,
-      settled: 0,
-      lowest: undefined,
-      isTorn: false,
-      left: [],
-      store: undefined,
-      turn: Promise.resolve(),
-      waiting: 0,
+  async #flushAll(databases: readonly WriteBackDatabase[], concurrency: number): Promise<void> {
+    const shared = databases.values();
+    const work = async (): Promise<void> => {
+      for (const database of shared) await this.#flush(database);
     };
-    this.#places.set(name, place);
-    return place;
+    await Promise.all(Array.from({ length: concurrency }, work));
   }
 
-  #inTurn<T>(location: string, job: (place: KnownPlace) => Promise<T>): Promise<T> {
-    const place = this.#placeOf(location.slice(this.directory.length + 1));
-    place.waiting++;
-    const turn = place.turn.then(() => job(place)).finally(() => place.waiting--);
-    place.turn = turn.catch(() => undefined);
-    return turn;
+  /** Never rejects. A database that keeps failing is reported once, and goes to the end of the line. */
+  async #flush(database: WriteBackDatabase): Promise<void> {
+    try {
+      await database.enqueue(() => this.#flushNow(database));
+      this.#failing.delete(database);
+    } catch (error) {
+      if (this.#parts.dirty.delete(database)) this.#parts.dirty.add(database);
+      if (!this.#failing.has(database)) this.environment.onFlushFailed(database.location, error);
+      this.#failing.add(database);
+    }
   }
 
-  #locationOf(name: string): string {
-    return `${this.directory}/${name}`;
+  async #flushNow(database: WriteBackDatabase): Promise<void> {
+    if (database.pending.length === 0) return;
+    if (this.#open.has(database)) return database.flush();
+    await database.replay().finally(() => this.#parts.pool.close(database.location));
+  }
+
+  #whileClosed(location: string, job: (database: WriteBackDatabase) => Promise<void>): Promise<void> {
+    const database = this.#databaseAt(location);
+    return database.enqueue(async () => {
+      if (this.#open.has(database)) throw new StoreError('locked', `${location} is in use: close it first`, location);
+      await job(database);
+      if (database.pending.length === 0) this.#failing.delete(database);
+    });
+  }
+
+  #databaseAt(location: string): WriteBackDatabase {
+    const name = this.#nameOf(location);
+    let database = this.#databases.get(name);
+    if (database === undefined) {
+      database = new WriteBackDatabase(name, location, this.#parts);
+      this.#databases.set(name, database);
+    }
+    return database;
+  }
+
+  #nameOf(location: string): string {
+    return location.slice(this.directory.length + 1);
   }
 }

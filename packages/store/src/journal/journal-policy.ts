@@ -1,0 +1,43 @@
+/**
+ * Decides whether a synced append goes to the journal or directly to its store. The journal saves a sync per store but
+ * writes the data twice, so it takes all small appends, and large ones only while many stores receive them. Pure.
+ */
+
+export interface JournalOptions {
+  /** The approximate size limit of the journal, on disk and in memory. 0 disables it. */
+  readonly maxBytes: number;
+  /** Appends up to this size always go to the journal. */
+  readonly maxPutBytes: number;
+  /** Larger appends go to the journal while at least this many stores receive such appends. */
+  readonly minAppends: number;
+}
+
+/** At this size a sync of its own costs less than a second write. */
+const DIRECT_BYTES = 256 * 1024;
+/** How many of the latest large appends are considered. */
+const WINDOW = 16;
+
+export class JournalPolicy {
+  /** The stores of the latest large appends, oldest first, and how often each occurs. */
+  readonly #recent: string[] = [];
+  readonly #counts = new Map<string, number>();
+
+  constructor(private readonly options: JournalOptions) {}
+
+  /** A full journal takes nothing. Appends then wait for their stores, which slows producers down. */
+  takes(store: string, appendBytes: number, journalBytes: number): boolean {
+    const { maxBytes, maxPutBytes, minAppends } = this.options;
+    if (journalBytes >= maxBytes || appendBytes >= DIRECT_BYTES) return false;
+    if (appendBytes <= maxPutBytes) return true;
+    this.#recent.push(store);
+    this.#count(store, 1);
+    if (this.#recent.length > WINDOW) this.#count(this.#recent.shift() ?? store, -1);
+    return this.#counts.size >= minAppends;
+  }
+
+  #count(store: string, change: number): void {
+    const count = (this.#counts.get(store) ?? 0) + change;
+    if (count === 0) this.#counts.delete(store);
+    else this.#counts.set(store, count);
+  }
+}

@@ -1,0 +1,194 @@
+/**
+ * One database behind the journal, open or not. Owns its pending puts and their way into the database.
+ *
+ * Invariants:
+ *   JS1  an acknowledged append is synced in the journal or in the database;
+ *   JS2  a replay restores no key that was changed or deleted later: before such a change, the pending puts are flushed
+ *        and a settled record cancels them in the journal;
+ *   JS3  pending keys are above all keys of the database, except while a replay is due;
+ *   JS4  a failed write or sync is final: the database is reopened, and gets all pending puts again, before the journal
+ *        releases any of them.
+ */
+import type { KeyValueStore, WriteOptions } from '../types.js';
+import type { FoundPuts } from './journal-content.js';
+import type { Put } from './journal-records.js';
+import { MIN_PUT_WEIGHT } from './journal.js';
+import type { Journal, StoreName } from './journal.js';
+import { PendingPuts } from './pending-puts.js';
+import type { ChunkPool } from './pending-puts.js';
+
+/** Opens databases on demand, and may close those that are not in use. */
+export interface DatabasePool {
+  use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T>;
+  /** Closes the database once its users are done. */
+  close(location: string): Promise<void>;
+}
+
+export interface WriteBackParts {
+  readonly journal: Journal;
+  readonly pool: DatabasePool;
+  readonly chunks: ChunkPool;
+  /** The databases that have pending puts, in the order in which they got the first. */
+  readonly dirty: Set<WriteBackDatabase>;
+}
+
+/** The size of one write to the database. */
+const PIECE_BYTES = 2 * 1024 * 1024;
+
+export class WriteBackDatabase {
+  readonly name: StoreName;
+  readonly pending: PendingPuts;
+  /** The sequence of its last puts in the journal, or -1. */
+  lastSequence = -1;
+  /** The journal's puts below this sequence are no longer needed. */
+  settledBelow = 0;
+  /** The lowest key that a replay of the journal would write. */
+  lowestKey: Buffer | undefined;
+  /** The database may hold any part of the pending puts, and later keys too. */
+  needsReplay = false;
+  /** Why a write failed. The database is unusable until replay() succeeds. */
+  failure: Error | undefined;
+  /** See OpenOptions. */
+  createIfMissing = true;
+  #queue: Promise<unknown> = Promise.resolve();
+  #queued = 0;
+
+  constructor(
+    name: string,
+    readonly location: string,
+    private readonly parts: WriteBackParts,
+  ) {
+    this.name = { text: name, bytes: Buffer.from(name) };
+    this.pending = new PendingPuts(parts.chunks);
+  }
+
+  /** No flush or other job is running or waiting. */
+  get isIdle(): boolean {
+    return this.#queued === 0;
+  }
+
+  /** What the pending puts count for in the journal, at most. */
+  get weight(): number {
+    return this.pending.bytes + this.pending.length * MIN_PUT_WEIGHT;
+  }
+
+  /** Takes the puts that a previous process left in the journal. */
+  recover(found: readonly FoundPuts[]): void {
+    for (const { sequence, puts } of found) {
+      for (const put of puts) this.pending.add(put, false);
+      this.lastSequence = sequence;
+    }
+    this.lowestKey = this.pending.firstKey;
+    this.needsReplay = true;
+    this.parts.dirty.add(this);
+  }
+
+  /** Resolves when the journal has synced the puts. They can be read at once. */
+  append(puts: readonly Put[], { beginsStretch = false }: WriteOptions): Promise<void> {
+    const { journal, dirty } = this.parts;
+    if (this.pending.length === 0) dirty.add(this);
+    puts.forEach((put, index) => this.pending.add(put, beginsStretch && index === 0));
+    this.lowestKey ??= this.pending.firstKey;
+    this.lastSequence = journal.nextSequence;
+    return journal.put(this.name, puts);
+  }
+
+  read<T>(work: (store: KeyValueStore) => Promise<T>): Promise<T> {
+    return this.failure === undefined ? this.parts.pool.use(this.location, work) : Promise.reject(this.failure);
+  }
+
+  /** Like read(), but a failure of the work is final (JS4). */
+  write(work: (store: KeyValueStore) => Promise<void>): Promise<void> {
+    return this.read((store) =>
+      work(store).catch((error: unknown) => {
+        this.failure ??= error instanceof Error ? error : new Error(String(error));
+        this.needsReplay = true;
+        throw error;
+      }),
+    );
+  }
+
+  /** Runs jobs one at a time. The methods below must be called from such a job. */
+  enqueue<T>(job: () => Promise<T>): Promise<T> {
+    this.#queued++;
+    const result = this.#queue.then(job).finally(() => this.#queued--);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Moves the pending puts to the database and syncs them there. */
+  async flush(): Promise<void> {
+    if (this.failure !== undefined) throw this.failure;
+    if (this.pending.length === 0) return;
+    const below = this.parts.journal.nextSequence;
+    for (let left = this.pending.length; left > 0; ) {
+      const { puts, beginsStretch } = this.pending.piece(0, left, PIECE_BYTES);
+      await this.write((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
+      this.pending.drop(puts.length);
+      left -= puts.length;
+    }
+    await this.#settled(below);
+  }
+
+  /** Reopens the database and writes all pending puts to it. Nothing else may use it meanwhile. */
+  async replay(): Promise<void> {
+    const { journal, pool } = this.parts;
+    const below = journal.nextSequence;
+    await pool.close(this.location);
+    await pool.use(this.location, async (store) => {
+      for (let from = 0; from < this.pending.length; ) {
+        const { puts } = this.pending.piece(from, this.pending.length - from, PIECE_BYTES);
+        // Not as an append: the database may have these keys, and higher ones.
+        await store.write(puts, { sync: false });
+        from += puts.length;
+      }
+      await store.sync();
+    });
+    this.pending.drop(this.pending.length);
+    this.needsReplay = false;
+    this.failure = undefined;
+    await this.#settled(below);
+  }
+
+  /** Ensures that no replay writes the puts that were flushed (JS2). */
+  async cancelFlushed(): Promise<void> {
+    const { lowestKey, pending } = this;
+    if (lowestKey === undefined || pending.firstKey?.equals(lowestKey) === true) return;
+    await this.parts.journal.settled(this.name, this.settledBelow);
+    this.lowestKey = pending.firstKey;
+  }
+
+  /** Drops the pending puts, because the database is about to be deleted. */
+  async discard(): Promise<void> {
+    const { journal, dirty } = this.parts;
+    const below = journal.nextSequence;
+    if (this.lowestKey !== undefined) await journal.settled(this.name, below);
+    this.pending.drop(this.pending.length);
+    dirty.delete(this);
+    Object.assign(this, { settledBelow: below, lowestKey: undefined, needsReplay: false, failure: undefined });
+  }
+
+  /** Appends the pending puts to the journal again, so that a database that fails does not retain the older files. */
+  async carryForward(): Promise<void> {
+    const { journal } = this.parts;
+    const below = journal.nextSequence;
+    const writes: Promise<void>[] = [];
+    for (let from = 0; from < this.pending.length; ) {
+      const { puts } = this.pending.piece(from, this.pending.length - from, PIECE_BYTES);
+      this.lastSequence = journal.nextSequence;
+      writes.push(journal.put(this.name, puts));
+      from += puts.length;
+    }
+    await Promise.all(writes);
+    this.settledBelow = below;
+  }
+
+  async #settled(below: number): Promise<void> {
+    const { dirty } = this.parts;
+    this.settledBelow = below;
+    dirty.delete(this);
+    if (this.pending.length > 0) dirty.add(this);
+    // Here the record only shortens a replay. The journal reports its own failure, and a change of keys tries again.
+    await this.cancelFlushed().catch(() => undefined);
+  }
+}
