@@ -1,5 +1,5 @@
 // Sources are mapped straight to TypeScript, so tests never run a stale build.
-// Only test/integration, test/faults/crash, test/compatibility/interop and the simulator's scenarios start built programs.
+// This configuration matches the files of every tier, so `npx jest PATH` runs any of them.
 const fs = require('node:fs');
 const os = require('node:os');
 const path = require('node:path');
@@ -15,21 +15,21 @@ for (const parent of ['packages', 'services']) {
     }
   }
 }
+moduleNameMapper['^fast-check$'] = path.join(__dirname, 'test/support/jest/fast-check.cjs');
+moduleNameMapper['^fast-check/original$'] = require.resolve('fast-check');
 // Sources import siblings as './name.js', as Node wants them; the transform finds the .ts beside.
 moduleNameMapper['^(\\.{1,2}/.*)\\.js$'] = '$1';
 
-const compile = (syntax) => [
-  '@swc/jest',
-  { jsc: { parser: { syntax }, target: 'es2022' }, module: { type: 'commonjs' } },
-];
+const compile = (syntax) => ['<rootDir>/test/support/jest/transform.cjs', { syntax }];
 // Packages that are ES modules only.
 const MODULES = 'node_modules/hyparquet';
 
 module.exports = {
   testMatch: ['<rootDir>/{packages,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
   transform: { '^.+\\.ts$': compile('typescript'), [`${MODULES}.+\\.js$`]: compile('ecmascript') },
-  testEnvironment: '<rootDir>/scripts/jest-environment.cjs',
-  setupFiles: ['<rootDir>/scripts/jest-quiet.cjs'],
+  testEnvironment: '<rootDir>/test/support/jest/environment.cjs',
+  setupFiles: ['<rootDir>/test/support/jest/quiet.cjs'],
+  setupFilesAfterEnv: ['<rootDir>/test/support/jest/lazy-expect.cjs'],
   transformIgnorePatterns: [`/(?!${MODULES})node_modules/`],
   moduleNameMapper,
   modulePathIgnorePatterns: ['<rootDir>/.*/dist/', '<rootDir>/.cache/'],
@@ -37,7 +37,7 @@ module.exports = {
   testTimeout: 60_000,
   // Many tests wait for processes that they have started.
   maxWorkers: Math.ceil(1.5 * os.availableParallelism()),
-  reporters: ['default', '<rootDir>/scripts/jest-summary.cjs'],
+  reporters: ['default', '<rootDir>/test/support/jest/summary.cjs'],
   // What a worker keeps of the files before slows those behind: at 1 GB the simulator ran at half its speed.
-  workerIdleMemoryLimit: '300MB',
+  workerIdleMemoryLimit: '900MB',
 };

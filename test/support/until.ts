@@ -1,0 +1,55 @@
+/** The one way for tests to wait for a condition. */
+import { inspect } from 'node:util';
+
+export interface UntilOptions {
+  /** What is awaited, for the error message. Default: the source of the condition. */
+  readonly what?: string;
+  /** Default: 45,000, below Jest's timeout, so that a failure names the condition. */
+  readonly timeoutMs?: number;
+  /** The pause between attempts. Default: starts at 1 ms and grows to 50 ms. */
+  readonly intervalMs?: number;
+  /** Treat an error of the condition as "not yet", for example while a node restarts. */
+  readonly retryErrors?: boolean;
+}
+
+// Captured at load, so that fake timers do not stop the wait.
+const { setTimeout: realSetTimeout, clearTimeout: realClearTimeout } = globalThis;
+const TIMED_OUT = Symbol('timed out');
+
+/**
+ * Calls `condition` until it returns something other than `false`, `undefined` or `null`, and returns that value.
+ * Rejects at the deadline, even if a call of `condition` is still pending.
+ */
+export async function until<T>(
+  condition: () => T | false | undefined | null | Promise<T | false | undefined | null>,
+  options: UntilOptions | string = {},
+): Promise<T> {
+  const given: UntilOptions = typeof options === 'string' ? { what: options } : options;
+  const { what = condition.toString(), timeoutMs = 45_000, intervalMs, retryErrors = false } = given;
+  // Created before the first await, so that its stack shows the caller.
+  const failure = new Error();
+  let timer: NodeJS.Timeout | undefined;
+  const deadline = new Promise<typeof TIMED_OUT>((resolve) => {
+    timer = realSetTimeout(() => resolve(TIMED_OUT), timeoutMs);
+  });
+  let last = 'The first attempt has not returned.';
+  try {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const value = await Promise.race([condition(), deadline]);
+        if (value === TIMED_OUT) break;
+        if (value !== false && value !== undefined && value !== null) return value;
+        last = `Attempt ${attempt} returned ${inspect(value)}.`;
+      } catch (error) {
+        if (!retryErrors) throw error;
+        last = `Attempt ${attempt} threw ${String(error)}`;
+      }
+      const pause = new Promise((resolve) => realSetTimeout(resolve, intervalMs ?? Math.min(attempt, 50)));
+      if ((await Promise.race([pause, deadline])) === TIMED_OUT) break;
+    }
+  } finally {
+    realClearTimeout(timer);
+  }
+  failure.message = `Timed out after ${timeoutMs} ms waiting for: ${what}\n${last}`;
+  throw failure;
+}
