@@ -10,7 +10,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { Asker, toWrite } from '../compatibility/kafka-programs/answers/asker.js';
-import { freeRange } from '../support/ports.js';
+import { reserveRange } from '../support/ports.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, median, noise } from './measure.js';
 import type { Bench } from './rows.js';
@@ -64,7 +64,7 @@ export async function benchCores({ rows, directory, scale }: Bench): Promise<voi
 
 /** A run for each of LOADS, after one that warms the brokers up. */
 async function runLoads(dataDir: string, brokers: number, seconds: number): Promise<Run[]> {
-  const address = `127.0.0.1:${await freeRange(brokers)}`;
+  const address = `127.0.0.1:${await reserveRange(brokers)}`;
   const set = { 'kafka.listener': `PLAINTEXT://${address}` };
   const server = await Server.start({ dataDir, set, args: ['--brokers', `${brokers}`] });
   try {

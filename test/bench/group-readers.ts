@@ -10,7 +10,7 @@ import { createConnector } from '@barnabas/rpc';
 import fs from 'node:fs';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { ChaosCluster } from '../faults/chaos/cluster.js';
+import { ProcessCluster } from '../support/process-cluster.js';
 import { median } from './measure.js';
 import { Workload } from './workload.js';
 
@@ -42,7 +42,7 @@ export async function groupReaders(
   rounds: number,
 ): Promise<ReaderFigures> {
   const dataDir = fs.mkdtempSync(path.join(directory, 'readers-'));
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 1, gateways: 1 },
     dataDir,
     set: {},

@@ -7,7 +7,7 @@ import type * as hdr from 'hdr-histogram-js';
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ChaosCluster, CLIENTS } from '../faults/chaos/cluster.js';
+import { ProcessCluster, CLIENTS } from '../support/process-cluster.js';
 import { Line } from '../faults/mirrors/line.js';
 import { Site } from '../faults/mirrors/site.js';
 import { Server } from '../support/server.js';
@@ -96,7 +96,7 @@ async function untilMirrored(client: BarnabasClient, topic: string, records: num
 /** One cluster with a broker and a controller in each of three zones; clients are in the leader's. */
 export async function zoneDelay(directory: string, delayMs: number, seconds: number): Promise<hdr.Histogram> {
   const dataDir = path.join(directory, 'zones');
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 3, brokers: 3, gateways: 0 },
     dataDir,
     set: {},

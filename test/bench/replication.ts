@@ -9,7 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ChaosCluster } from '../faults/chaos/cluster.js';
+import { ProcessCluster } from '../support/process-cluster.js';
 import { cpuSeconds, residentBytes } from './measure.js';
 import { Workload } from './workload.js';
 import type { Flow } from './workload.js';
@@ -101,7 +101,7 @@ export async function idlePartitions(directory: string, scale: number): Promise<
 }
 
 interface Running {
-  readonly cluster: ChaosCluster;
+  readonly cluster: ProcessCluster;
   readonly client: BarnabasClient;
   readonly pids: () => readonly number[];
   readonly brokerPids: () => readonly number[];
@@ -109,7 +109,7 @@ interface Running {
 
 async function withCluster<T>(directory: string, work: (running: Running) => Promise<T>): Promise<T> {
   const dataDir = path.join(directory, 'replication');
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 3, brokers: BROKERS, gateways: 0 },
     dataDir,
     set: {},
@@ -119,7 +119,7 @@ async function withCluster<T>(directory: string, work: (running: Running) => Pro
   });
   const bootstrap = cluster.of('broker').map(({ address }) => address);
   const client = new BarnabasClient({ bootstrap, clientId: 'bench' });
-  const pidsOf = (nodes: ChaosCluster['nodes']) => nodes.flatMap(({ process: { pid } = {} }) => pid ?? []);
+  const pidsOf = (nodes: ProcessCluster['nodes']) => nodes.flatMap(({ process: { pid } = {} }) => pid ?? []);
   try {
     return await work({
       cluster,

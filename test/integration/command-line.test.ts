@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { freePorts } from '../support/nodes';
+import { reservePorts } from '../support/nodes';
 import { program, Server } from '../support/server';
 
 let dataDir: string;
@@ -70,7 +70,7 @@ test('a reader that goes away ends consume quietly and well', async () => {
 });
 
 test('failures have exit codes, one line each, and say what to do', async () => {
-  const [port] = await freePorts(1);
+  const [port] = await reservePorts(1);
   const down = await barnabas(['topics', 'list'], { bootstrap: `127.0.0.1:${port}` });
   expect([down.code, down.out.length]).toEqual([1, 0]);
   expect(down.err).toMatch(

@@ -1,5 +1,5 @@
 /** Three controllers over real gRPC and LevelDB: the cluster goes on when the active one stops. */
-import { freePorts, Nodes, readAll } from '../support/nodes';
+import { reservePorts, Nodes, readAll } from '../support/nodes';
 
 let nodes: Nodes;
 beforeEach(() => {
@@ -8,7 +8,7 @@ beforeEach(() => {
 afterEach(() => nodes.close());
 
 test('topics are created and data flow before, without, and after the return of the active controller', async () => {
-  const ports = await freePorts(3);
+  const ports = await reservePorts(3);
   const voters = ports.map((port, index) => `${index + 1}@127.0.0.1:${port}`).join(',');
   const quorum = { 'controller.quorum.voters': voters };
   const startController = (id: number) =>

@@ -8,12 +8,10 @@ import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import { startNode } from '@barnabas/cli/node';
 import type { RunningNode } from '@barnabas/cli/node';
-import { silentLogger } from '@barnabas/common';
-import { PrometheusMetrics } from '@barnabas/common/node';
 import { v1 } from '@barnabas/protocol';
 import { Client, credentials } from '@grpc/grpc-js';
+import { startTestNode } from '../support/test-node.js';
 
 const METHOD = '/barnabas.v1.MetadataService/GetMetadata';
 const REQUEST = { topics: [], allowAutoTopicCreation: false, brokersOnly: false };
@@ -37,11 +35,9 @@ let turn = 0;
 let cluster: RunningNode;
 
 const start = (roles: readonly ('controller' | 'broker' | 'gateway')[], config: object) =>
-  startNode({
+  startTestNode({
     roles,
     dataDir: path.join(directory, roles.join()),
-    logger: silentLogger,
-    metrics: new PrometheusMetrics({ processMetrics: false }),
     config: { 'http.port': 0, 'broker.http.port': 0, ...config },
   });
 

@@ -112,7 +112,7 @@ async function produce(count: number): Promise<void> {
   await producer.close();
 }
 
-function share(...workers: readonly Worker[]): Promise<void> {
+function share(...workers: readonly Worker[]): Promise<true> {
   return until(() => {
     const owned = workers.flatMap((worker) => worker.owned);
     const isFair = workers.every((worker) => worker.owned.length >= Math.floor(PARTITIONS / workers.length));

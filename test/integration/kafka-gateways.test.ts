@@ -4,7 +4,7 @@ import type { BarnabasClient } from '@barnabas/client';
 import type { RunningNode } from '@barnabas/cli/node';
 import { ConfigResourceTypes, Kafka, logLevel, Partitioners } from 'kafkajs';
 import type { Admin, ISocketFactory, KafkaConfig } from 'kafkajs';
-import { addressOf, freePorts, Nodes, readAll, until } from '../support/nodes.js';
+import { addressOf, reservePorts, Nodes, readAll, until } from '../support/nodes.js';
 
 const PARTITIONS = 32;
 const ALL = Array.from({ length: PARTITIONS }, (_, partition) => partition);
@@ -23,7 +23,7 @@ interface Gateway {
 }
 
 async function startGateway(config: object = {}, given?: number): Promise<Gateway> {
-  const [port = 0] = given === undefined ? await freePorts(1) : [given];
+  const [port = 0] = given === undefined ? await reservePorts(1) : [given];
   const own = { 'controller.quorum.voters': voters, 'kafka.listener': `127.0.0.1:${port}`, ...config };
   const node = await nodes.start({ name: `gateway-${port}`, roles: ['gateway'], config: own });
   const stop = (graceMs?: number) => nodes.stop(`gateway-${port}`, graceMs);
@@ -140,7 +140,7 @@ test('what clients gather from all brokers names each thing once, and each gatew
 
 test('gateways of other sets, networks and protocols are not named', async () => {
   const advertised = { 'kafka.advertised.listener': 'outside.invalid:9092' };
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reservePorts(1);
   await startGateway(advertised);
   await startGateway(
     { 'kafka.listener': `SASL_PLAINTEXT://127.0.0.1:${port}`, 'sasl.enabled.mechanisms': 'PLAIN' },

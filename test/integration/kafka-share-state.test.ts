@@ -2,7 +2,7 @@
 import type { BarnabasClient, QueueRecord } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { Asker } from '../compatibility/kafka-programs/answers/asker.js';
-import { freePorts, Nodes } from '../support/nodes.js';
+import { reservePorts, Nodes } from '../support/nodes.js';
 
 const nodes = new Nodes();
 let client: BarnabasClient;
@@ -10,7 +10,7 @@ let asker: Asker;
 let topicId: string;
 
 beforeAll(async () => {
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const address = `127.0.0.1:${(await reservePorts(1))[0]}`;
   const config = { 'kafka.listener': address, 'share.coordinator.state.topic.num.partitions': 1 };
   client = nodes.client(await nodes.start({ name: 'node', config }));
   asker = new Asker(address);

@@ -8,7 +8,7 @@ import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { check } from '../faults/chaos/checker';
-import { ChaosCluster } from '../faults/chaos/cluster';
+import { ProcessCluster } from '../support/process-cluster';
 import { DirectWriter, ThinStreamWriter, ThinWriter } from '../faults/chaos/producers';
 import { DirectReader, endOffsets, readEverything, ThinReader } from '../faults/chaos/readers';
 import { Recorder } from '../faults/chaos/recorder';
@@ -23,7 +23,7 @@ const SET = {
 };
 
 let dataDir: string;
-let cluster: ChaosCluster | undefined;
+let cluster: ProcessCluster | undefined;
 let client: BarnabasClient | undefined;
 
 beforeEach(() => {
@@ -37,7 +37,7 @@ afterEach(async () => {
 
 test('a leader that dies, stops or is moved costs clients a pause and no error, and nothing else', async () => {
   const ended: string[] = [];
-  const nodes = await ChaosCluster.start({
+  const nodes = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 1 },
     dataDir,
     set: SET,

@@ -12,7 +12,7 @@ import { systemClock, systemTimers } from '@barnabas/common/node';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
-import { ChaosCluster } from '../faults/chaos/cluster';
+import { ProcessCluster } from '../support/process-cluster';
 import { FaultyNetwork } from '../support/faulty-network';
 import { until } from '../support/nodes';
 
@@ -24,7 +24,7 @@ const SLACK_MS = 10_000;
 const [LOST, HERE] = ['the lost machine', 'here'];
 
 let dataDir: string;
-let cluster: ChaosCluster | undefined;
+let cluster: ProcessCluster | undefined;
 let network: FaultyNetwork;
 const closing: (() => Promise<void> | void)[] = [];
 
@@ -97,7 +97,7 @@ test.each([
 ] as const)(
   '%s that falls silent is out of its group when its session is over',
   async (_, how) => {
-    const nodes = await ChaosCluster.start({
+    const nodes = await ProcessCluster.start({
       shape: { controllers: 1, brokers: 1, gateways: 1 },
       dataDir,
       set: {

@@ -11,7 +11,7 @@ import { ERRORS, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector, MessageStream } from '@barnabas/rpc';
-import { ChaosCluster } from '../faults/chaos/cluster';
+import { ProcessCluster } from '../support/process-cluster';
 import { until } from '../support/nodes';
 
 const TOPIC = 'shared';
@@ -25,7 +25,7 @@ const SET = {
 };
 
 let dataDir: string;
-let cluster: ChaosCluster | undefined;
+let cluster: ProcessCluster | undefined;
 let client: BarnabasClient | undefined;
 let connector: Connector;
 
@@ -135,7 +135,7 @@ class Reader {
 
 test('clients whose gateway or broker is killed resume elsewhere, nothing moves, and everything is read', async () => {
   const ended: string[] = [];
-  const nodes = await ChaosCluster.start({
+  const nodes = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 2 },
     dataDir,
     set: SET,

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import type { RunningNode } from '@barnabas/cli/node';
 import { command } from '../support/command';
 import { addressOf, Nodes, until } from '../support/nodes';
-import { freePorts } from '../support/ports';
+import { reservePorts } from '../support/ports';
 import { forge } from '../support/rot';
 
 let nodes: Nodes;
@@ -23,7 +23,7 @@ interface Verified {
 test('equal replicas, one that is away, and one that differs', async () => {
   const life = { 'broker.session.timeout.ms': 4_000, 'broker.heartbeat.interval.ms': 500 };
   const first: RunningNode = await nodes.start({ name: 'first', config: life });
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reservePorts(1);
   const config = {
     'node.id': 2,
     listeners: `CLIENT://127.0.0.1:${port}`,

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { VirtualTime } from '@barnabas/common';
+import { until } from './until.js';
 import { FaultyNetwork } from './faulty-network';
 import { canTellOwners, ownerOf } from './socket-owner';
 
@@ -30,10 +31,6 @@ afterEach(async () => {
   await network.close();
   await new Promise((resolve) => node.close(resolve));
 });
-
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setImmediate(resolve));
-}
 
 function dial(): Socket {
   const client = connect(port, '127.0.0.1');

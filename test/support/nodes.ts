@@ -1,28 +1,15 @@
-/**
- * Nodes of a cluster in this process: real gRPC and LevelDB, free ports, nothing shared but what
- * their configuration says. For tests that need more than one node, or want to look into one.
- */
+/** The in-process cluster harness: the nodes (see test-node.ts) and clients of a test. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { startNode } from '@barnabas/cli/node';
-import type { RoleName, RunningNode } from '@barnabas/cli/node';
 import { BarnabasClient } from '@barnabas/client';
 import type { AllClientOptions } from '@barnabas/client';
-import { silentLogger } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
-import { PrometheusMetrics } from '@barnabas/common/node';
+import { startTestNode } from './test-node.js';
+import type { RoleName, RunningNode, TestNodeOptions } from './test-node.js';
 
-export { freePorts } from './ports.js';
-
-const FREE_PORTS = {
-  'controller.listeners': 'CONTROLLER://127.0.0.1:0',
-  listeners: 'CLIENT://127.0.0.1:0',
-  'gateway.listeners': 'CLIENT://127.0.0.1:0',
-  'http.port': 0,
-  'broker.http.port': 0,
-  'controller.http.port': 0,
-};
+export { reservePort, reservePorts } from './ports.js';
+export { until } from './until.js';
 
 export interface NodeSpec {
   /** Its directory, and how it is found again. */
@@ -38,16 +25,10 @@ export class Nodes {
   readonly #running = new Map<string, RunningNode>();
   readonly #clients = new Set<BarnabasClient>();
 
-  async start({ name, roles, config }: NodeSpec): Promise<RunningNode> {
-    const node = await startNode({
-      dataDir: this.directory(name),
-      logger: silentLogger,
-      metrics: new PrometheusMetrics({ processMetrics: false }),
-      config: { ...FREE_PORTS, ...config },
-      ...(roles === undefined ? {} : { roles }),
-    });
-    // A fault must fail the test that caused it, not the process.
-    node.failed.catch(() => {});
+  constructor(private readonly options: Pick<TestNodeOptions, 'productDefaults'> = {}) {}
+
+  async start({ name, ...spec }: NodeSpec): Promise<RunningNode> {
+    const node = await startTestNode({ ...this.options, ...spec, dataDir: this.directory(name) });
     this.#running.set(name, node);
     return node;
   }
@@ -120,9 +101,4 @@ export async function metric(node: Pick<RunningNode, 'http'>, name: string): Pro
   const line = text.split('\n').find((one) => one.startsWith(`${name} `));
   if (line === undefined) throw new Error(`there is no metric ${name}`);
   return Number(line.slice(name.length + 1));
-}
-
-/** Asks until it is so. A test that waits for something that never comes fails by its own time limit. */
-export async function until(holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 5));
 }

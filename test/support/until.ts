@@ -6,14 +6,15 @@ export interface UntilOptions {
   readonly what?: string;
   /** Default: 45,000, below Jest's timeout, so that a failure names the condition. */
   readonly timeoutMs?: number;
-  /** The pause between attempts. Default: starts at 1 ms and grows to 50 ms. */
+  /** The pause between attempts. Default: one turn of the event loop at first, then growing to 50 ms. */
   readonly intervalMs?: number;
   /** Treat an error of the condition as "not yet", for example while a node restarts. */
   readonly retryErrors?: boolean;
 }
 
 // Captured at load, so that fake timers do not stop the wait.
-const { setTimeout: realSetTimeout, clearTimeout: realClearTimeout } = globalThis;
+const { setTimeout: realSetTimeout, clearTimeout: realClearTimeout, setImmediate: realSetImmediate } = globalThis;
+const QUICK_ATTEMPTS = 50;
 const TIMED_OUT = Symbol('timed out');
 
 /**
@@ -44,7 +45,10 @@ export async function until<T>(
         if (!retryErrors) throw error;
         last = `Attempt ${attempt} threw ${String(error)}`;
       }
-      const pause = new Promise((resolve) => realSetTimeout(resolve, intervalMs ?? Math.min(attempt, 50)));
+      const pauseMs = intervalMs ?? Math.min(attempt - QUICK_ATTEMPTS, 50);
+      const pause = new Promise((resolve) =>
+        pauseMs > 0 ? realSetTimeout(resolve, pauseMs) : realSetImmediate(resolve),
+      );
       if ((await Promise.race([pause, deadline])) === TIMED_OUT) break;
     }
   } finally {

@@ -3,7 +3,7 @@
  * (kafka.apache.org/protocol).
  *
  * Invariant: ApiVersions names a version only if it is answered, and a feature only if all requests that Kafka has for it
- * are: clients take the newest version that both know (packages/node/src/kafka-requests.test.ts sends each).
+ * are: clients take the newest version that both know (packages/node/src/kafka-requests.integration.test.ts sends each).
  * The oldest are those of Apache Kafka 4: from these librdkafka concludes what the cluster can do, such as GSSAPI.
  */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';

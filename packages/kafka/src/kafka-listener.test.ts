@@ -9,6 +9,7 @@ import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol'
 import { plainLogin } from '@barnabas/rpc';
 import { LocalServer } from '@barnabas/handlers';
 import type { PortAccess } from '@barnabas/handlers';
+import { until } from '../../../test/support/until.js';
 import { API } from './apis.js';
 import { KafkaListener } from './kafka-listener.js';
 
@@ -131,7 +132,7 @@ test('a client waits a moment for a node that starts, and is turned away where t
   const serve = await listenEarly();
   const askEarly = async () => {
     const answer = new Client().ask({ ...API.apiVersions, version: 0 });
-    while (time.nextDeadline() === undefined) await new Promise(setImmediate);
+    await until(() => time.nextDeadline() !== undefined);
     return { answer };
   };
   const first = await askEarly();
@@ -164,7 +165,7 @@ test('a refused login is answered late, and ends its connection', async () => {
   const client = new Client();
   await client.ask(API.saslHandshake, (body) => body.string('PLAIN'));
   const answer = client.ask(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0bob\0x')));
-  while (time.nextDeadline() !== 100) await new Promise(setImmediate);
+  await until(() => time.nextDeadline() === 100);
   time.advance(100);
   const refused = await answer;
   expect(refused === 'closed' || refused.int16()).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED);
@@ -208,7 +209,7 @@ test('a login is renewed in its time, by the same user', async () => {
   const other = new Client();
   expect(await other.logIn('olga')).toEqual([0, 10_000]);
   const changed = other.logIn('ann');
-  while (time.nextDeadline() !== time.monotonic() + 100) await new Promise(setImmediate);
+  await until(() => time.nextDeadline() === time.monotonic() + 100);
   time.advance(100);
   expect(await changed).toEqual([ErrorCode.SASL_AUTHENTICATION_FAILED, 0]);
 });

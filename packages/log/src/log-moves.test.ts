@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { deferred, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import { levelStoreFactory, MemoryStoreFactory } from '@barnabas/store';
 import type { StoreFactory } from '@barnabas/store';
+import { until } from '../../../test/support/until.js';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from './index.js';
 import type { LogManager, PartitionLog } from './index.js';
 import { batchOf, readAll, TOPIC_ID } from './test-support.js';
@@ -59,10 +60,6 @@ async function written(logs: LogManager, ...values: string[]): Promise<Partition
 
 async function directoryOf(logs: LogManager): Promise<string[]> {
   return (await logs.describe()).filter(({ logs: held }) => held.length > 0).map(({ directory }) => directory);
-}
-
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await new Promise((resolve) => setImmediate(resolve));
 }
 
 const isIn = (logs: LogManager, directory: string) => async () =>

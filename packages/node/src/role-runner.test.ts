@@ -6,6 +6,7 @@ import { deferred, silentLogger } from '@barnabas/common';
 import { systemClock } from '@barnabas/common/node';
 import { HealthDefinition, LocalNetwork, createConnector } from '@barnabas/rpc';
 import type { Role } from '@barnabas/rpc';
+import { until } from '../../../test/support/until.js';
 import { RoleRunner } from './role-runner.js';
 import type { RoleSetup } from './role-runner.js';
 import type { RoleName } from './role-set.js';
@@ -55,7 +56,7 @@ test('a role serves only once it has started', async () => {
   const started = deferred<void>();
   const node = runner([setup([], 'broker', { start: () => started.promise })]);
   const starting = node.start();
-  while (node.addresses.size === 0) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => node.addresses.size !== 0);
   const port = node.addresses.get('broker')?.port ?? 0;
   const before = await healthOf(port);
   started.resolve();
@@ -88,7 +89,7 @@ test('a start that waits is broken off, and what has begun is stopped', async ()
   const node = runner([setup(journal, 'controller'), setup(journal, 'gateway', { start: () => waits.promise })]);
   const abort = new AbortController();
   const starting = node.start(abort.signal);
-  while (journal.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => journal.length > 0);
   abort.abort();
   await expect(starting).rejects.toThrow('told to stop');
   expect(journal).toEqual(['controller started', 'gateway stopped', 'controller stopped']);

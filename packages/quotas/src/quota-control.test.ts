@@ -4,6 +4,7 @@ import { internal, v1 } from '@barnabas/protocol';
 import { refuseAll, service } from '@barnabas/rpc';
 import type { Handlers, MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
+import { until } from '../../../test/support/until.js';
 import { QuotaControl } from './quota-control.js';
 
 let network: TestNetwork;
@@ -42,7 +43,7 @@ function listen<T>(stream: MessageStream<T, never>) {
   const messages: T[] = [];
   stream.handle({ onMessage: (message) => void messages.push(message), onClose() {} });
   const arrived = async (count: number) => {
-    while (messages.length < count) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => messages.length >= count);
   };
   return { messages, arrived: (count: number) => network.until(arrived(count)) };
 }

@@ -2,18 +2,11 @@ import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { MemoryStoreFactory } from '@barnabas/store';
+import { until } from '../../../test/support/until.js';
 import { brokerConfig } from './config.js';
 import { CLUSTER_ID } from './test-kit/scripted-controller.js';
 import { BROKER_ADDRESS, TestBroker } from './test-kit/test-broker.js';
-import {
-  credit,
-  errorCodeOf,
-  eventually,
-  produceRequest,
-  Recorded,
-  recordsEntry,
-  subscribe,
-} from './test-kit/requests.js';
+import { credit, errorCodeOf, produceRequest, Recorded, recordsEntry, subscribe } from './test-kit/requests.js';
 
 const BOUND = { host: '127.0.0.1', port: 2 };
 
@@ -96,8 +89,8 @@ describe('a broker that runs', () => {
   it('registers again when the controller has forgotten it', async () => {
     const first = broker.controller.registrations.get(1)?.epoch ?? 0;
     broker.controller.registrations.set(1, { epoch: -1, fenced: true });
-    await eventually(() => (broker.controller.registrations.get(1)?.epoch ?? 0) > first, 'it registers again');
-    await eventually(() => broker.controller.registrations.get(1)?.fenced === false, 'it is unfenced again');
+    await until(() => (broker.controller.registrations.get(1)?.epoch ?? 0) > first, 'it registers again');
+    await until(() => broker.controller.registrations.get(1)?.fenced === false, 'it is unfenced again');
   });
 
   it('goes on while the controller is away, and heartbeats again afterwards', async () => {
@@ -107,7 +100,7 @@ describe('a broker that runs', () => {
     expect(results[0]?.error).toBeUndefined();
     const before = broker.controller.heartbeats.length;
     broker.controller.heartbeatError = undefined;
-    await eventually(() => broker.controller.heartbeats.length > before, 'it heartbeats');
+    await until(() => broker.controller.heartbeats.length > before, 'it heartbeats');
     expect(broker.controller.heartbeats.at(-1)).toMatchObject({ brokerId: 1, wantFence: false, wantShutDown: false });
   });
 
@@ -154,7 +147,7 @@ describe('a broker that stops', () => {
     await broker.topic('orders');
     const request = () => broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const taken = Array.from({ length: 5 }, request);
-    await eventually(() => broker.metrics.total('barnabas_messages_in_total') === 5, 'five are appended');
+    await until(() => broker.metrics.total('barnabas_messages_in_total') === 5, 'five are appended');
     const stopping = broker.role.stop(5_000);
     for (const answer of taken) expect((await answer).results[0]?.error).toBeUndefined();
     await stopping;
@@ -181,7 +174,7 @@ describe('a broker that stops', () => {
         request: produceRequest([recordsEntry('orders', ['a'])]),
       });
     }
-    await eventually(() => broker.metrics.total('barnabas_messages_in_total') === 5, 'five are appended');
+    await until(() => broker.metrics.total('barnabas_messages_in_total') === 5, 'five are appended');
     await broker.role.stop(600_000);
     // The role has ended all streams itself, so its server has none to wait for.
     expect(await Promise.all([produced.end(), idle.end(), watched.end()])).toEqual([undefined, undefined, undefined]);
@@ -204,7 +197,7 @@ describe('a broker that stops', () => {
       answerEarly: false,
       request: produceRequest([recordsEntry('orders', ['b'])]),
     });
-    await eventually(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'it is appended');
+    await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'it is appended');
     const stopping = broker.role.stop(50);
     expect(await produced.end()).toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
     release();
@@ -258,7 +251,7 @@ describe('logs', () => {
     broker = new TestBroker({ disks, config: { 'log.retention.check.interval.ms': 10 } });
     broker.controller.append(...metadata);
     await broker.role.start(BOUND);
-    await eventually(() => (broker.logs?.logs()[0]?.logStartOffset ?? 0) > 0, 'retention has dropped records');
+    await until(() => (broker.logs?.logs()[0]?.logStartOffset ?? 0) > 0, 'retention has dropped records');
     const spec = { $case: 'earliest' as const, earliest: true };
     const request = v1.ListOffsetsRequest.create({ entries: [{ topic: 'old', partition: 0, spec }] });
     expect((await broker.log.listOffsets(request)).results[0]?.offset).toBeGreaterThan(0);
@@ -279,7 +272,7 @@ describe('logs', () => {
     }
     const log = broker.logs?.logs()[0];
     // Ten records of a kilobyte came, four stay.
-    await eventually(() => (log?.sizeInBytes ?? Infinity) < 5_500, 'the log is compacted');
+    await until(() => (log?.sizeInBytes ?? Infinity) < 5_500, 'the log is compacted');
     const start = { position: { $case: 'earliest' as const, earliest: true } };
     const request = v1.ConsumeRequest.create({ topic: 'table', start, stopAtEnd: true });
     const consumed = new Recorded(broker.log.consume(request));

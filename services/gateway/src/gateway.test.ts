@@ -4,6 +4,7 @@ import { createConnector, LocalNetwork, service } from '@barnabas/rpc';
 import { silentLogger } from '@barnabas/common';
 import type { MakeEdge } from '@barnabas/edge';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
+import { until } from '../../../test/support/until.js';
 import { gatewayConfig } from './config.js';
 import { createGateway } from './gateway.js';
 import { batchEntry, batchOf, CLUSTER_ID, request, settled, TestCluster } from './test-kit/index.js';
@@ -119,7 +120,7 @@ test('takes producer ids from whichever broker answers', async () => {
 test('says that it is not ready until it knows its cluster, and again when it stops', async () => {
   cluster = new TestCluster();
   const early = cluster.gateway.start({ host: 'gateway.invalid', port: 7600 });
-  while (cluster.gateway.httpPort === undefined) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => cluster.gateway.httpPort !== undefined);
   const [status] = await http('/health/live');
   expect(status).toBe(200);
   await early;
@@ -147,7 +148,7 @@ test('is not ready while no controller answers, and refuses calls until then', a
   const gateway = createGateway({ config, environment, connector });
   local.register('alone.invalid:1', gateway.services);
   const starting = gateway.start({ host: 'alone.invalid', port: 1 });
-  while (gateway.httpPort === undefined) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => gateway.httpPort !== undefined);
   const ready = await fetch(`http://127.0.0.1:${gateway.httpPort}/health/ready`);
   expect(ready.status).toBe(503);
   expect(await ready.json()).toEqual({ status: 'not ready', reason: 'starting' });

@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { program } from '../../support/node-process.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import { classPath, kafkajs, log4jFile } from './peers.js';
 import type { KafkaAdmin } from './peers.js';
 import { runClient, ServerProcess, sleep } from './processes.js';
@@ -85,7 +85,7 @@ export class KafkaServer implements Server {
 
   async #format(): Promise<void> {
     const ids = Array.from({ length: this.brokers }, (_, at) => at + 1);
-    const ports = await freePorts(this.brokers * 2);
+    const ports = await reservePorts(this.brokers * 2);
     const client = (id: number): string => `127.0.0.1:${ports[id - 1]}`;
     const controller = (id: number): string => `127.0.0.1:${ports[this.brokers + id - 1]}`;
     const enough = Math.min(2, this.brokers);
@@ -225,7 +225,7 @@ export class BarnabasServer implements Server {
 
   async launch(): Promise<void> {
     fs.mkdirSync(this.directory, { recursive: true });
-    if (this.#ports.length === 0) this.#ports = await freePorts(5);
+    if (this.#ports.length === 0) this.#ports = await reservePorts(5);
     const names = ['--port', '--http-port', '--broker-port', '--controller-port'];
     const kafka = `127.0.0.1:${this.#ports[4]}`;
     const ports = names.flatMap((name, at) => [name, `${this.#ports[at]}`]);

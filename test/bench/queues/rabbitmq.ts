@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import { ServerProcess, sleep } from '../kafka/processes.js';
 import { AmqpConnection } from './amqp.js';
 import { PREFETCH } from './subject.js';
@@ -32,7 +32,7 @@ export class RabbitMq implements Subject {
   static async start(directory: string): Promise<RabbitMq> {
     const home = path.join(directory, 'rabbitmq');
     fs.mkdirSync(home, { recursive: true });
-    const [port = 0, distribution = 0, mapper = 0] = await freePorts(3);
+    const [port = 0, distribution = 0, mapper = 0] = await reservePorts(3);
     const file = (name: string): string => path.join(home, name);
     fs.writeFileSync(file('rabbitmq.conf'), `listeners.tcp.1 = 127.0.0.1:${port}\nlog.file.level = warning\n`);
     fs.writeFileSync(file('plugins'), '[].\n');

@@ -3,7 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import type { Kind } from './workloads.js';
 
 const project = path.resolve(__dirname, '../../../../test/bench/streams/java');
@@ -22,7 +22,7 @@ function compile(): void {
 
 export async function measureKafka(records: number, directory: string): Promise<Record<Kind, number>> {
   compile();
-  const [port, controller] = await freePorts(2);
+  const [port, controller] = await reservePorts(2);
   const bootstrap = `127.0.0.1:${port}`;
   const settings = {
     'process.roles': 'broker,controller',

@@ -5,7 +5,7 @@ import { KafkaServer } from '../../bench/kafka/servers.js';
 import { classPath, kafkajs } from '../../bench/kafka/peers.js';
 import { runClient, sleep } from '../../bench/kafka/processes.js';
 import { NodeProcess, program } from '../../support/node-process.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'];
 const RECORDS_OF_A_CODEC = 2_000;
@@ -67,7 +67,7 @@ export class Move {
     try {
       fs.mkdirSync(path.join(this.directory, 'kafka'), { recursive: true });
       fs.writeFileSync(path.join(this.directory, 'password'), `${PASSWORD}\n`);
-      const [port = 0] = await freePorts(1);
+      const [port = 0] = await reservePorts(1);
       this.#secured = `127.0.0.1:${port}`;
       await this.#barnabas('certs', 'dev', '--directory', path.join(this.directory, 'certs'));
       await this.#kafka.launch();

@@ -9,7 +9,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
-import { ChaosCluster } from '../../faults/chaos/cluster';
+import { ProcessCluster } from '../../support/process-cluster';
 import { example, LANGUAGES, leftOut } from '../../support/examples';
 import type { Language } from '../../support/examples';
 import { GroupMember } from '../../support/group-member';
@@ -132,7 +132,7 @@ class Reader {
 
 describe('members of groups in every language, over a cluster that loses nodes', () => {
   let dataDir: string;
-  let cluster: ChaosCluster;
+  let cluster: ProcessCluster;
   let client: BarnabasClient;
   const readers = new Map<Language, Reader>();
   const written: string[] = [];
@@ -153,7 +153,7 @@ describe('members of groups in every language, over a cluster that loses nodes',
 
   beforeAll(async () => {
     dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-interop-'));
-    cluster = await ChaosCluster.start({
+    cluster = await ProcessCluster.start({
       shape: { controllers: 1, brokers: 3, gateways: 2 },
       dataDir,
       logLevel: 'info',

@@ -13,7 +13,7 @@ import { example, LANGUAGES, leftOut, needs } from '../../support/examples';
 import type { Language, Program } from '../../support/examples';
 import { GroupMember } from '../../support/group-member';
 import { NodeProcess, program, repository } from '../../support/node-process';
-import { freePorts } from '../../support/ports';
+import { reservePorts } from '../../support/ports';
 
 const run = promisify(execFile);
 /** Minutes, for languages that fetch and build what they depend on. */
@@ -74,7 +74,7 @@ beforeAll(async () => {
   fs.writeFileSync(fileOf('node.yaml'), (blocks('yaml')[0] ?? '').replaceAll('certs/', fileOf('certs/')));
   fs.writeFileSync(fileOf('password.txt'), `${PASSWORD}\n`);
   await shell('barnabas certs dev --client ann');
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reservePorts(1);
   certificateAddress = `127.0.0.1:${port}`;
   const set = {
     // What the page has, at free ports, and beside it tokens, and a listener for certificates.

@@ -6,6 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { BarnabasClient } from '@barnabas/client';
+import { until } from '../../support/until.js';
 import { example, leftOut } from '../../support/examples';
 import type { Language } from '../../support/examples';
 import { Server } from '../../support/server';
@@ -64,14 +65,14 @@ test(
       const [group] = await client.admin().shareGroups().describe(['jobs']);
       return group?.members.length ?? 0;
     };
-    while ((await members()) < LANGUAGES.length) await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(async () => (await members()) >= LANGUAGES.length);
     const values = Array.from({ length: 100 }, (_, index) => `job-${index}`);
     await Promise.all(['bad-1', ...values].map((value) => jobs.send({ value })));
     const depth = async (): Promise<number> => {
       const [group] = await client.admin().shareGroups().describe(['jobs']);
       return group?.partitions.reduce((sum, one) => sum + one.depth, 0) ?? -1;
     };
-    while ((await depth()) !== 0) await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(async () => (await depth()) === 0);
     expect(lines.flat().sort()).toEqual([...values].sort());
     for (const some of lines) expect(some.length).toBeGreaterThan(0);
     expect(await client.admin().shareGroups().redrive('jobs')).toBe(1);

@@ -8,7 +8,7 @@ import type { RunningNode } from '@barnabas/cli/node';
 import { formatAddress } from '@barnabas/common/config';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
 import { NodeProcess } from '../../support/node-process.js';
-import { addressOf, freePorts, Nodes } from '../../support/nodes.js';
+import { addressOf, reservePorts, Nodes } from '../../support/nodes.js';
 import { waitFor } from './waiting.js';
 
 const BROKERS = 3;
@@ -34,7 +34,7 @@ export interface ClusterOptions {
 }
 
 export class Cluster {
-  readonly #nodes = new Nodes();
+  readonly #nodes = new Nodes({ productDefaults: true });
   readonly #processes = new Map<number, NodeProcess>();
   #quorum: Readonly<Record<string, unknown>> = {};
   #client: BarnabasClient | undefined;
@@ -75,7 +75,7 @@ export class Cluster {
     const { config = {} } = this.options;
     const controller = await this.#nodes.start({ name: 'controller', roles: ['controller'], config });
     this.#quorum = { ...config, 'controller.quorum.voters': `1@${addressOf(controller, 'controller')}` };
-    const ports = await freePorts(this.at === 'brokers' ? BROKERS : 2);
+    const ports = await reservePorts(this.at === 'brokers' ? BROKERS : 2);
     this.#places = ports.map((port) => `127.0.0.1:${port}`);
     await Promise.all(this.brokers.map((id) => this.startBroker(id)));
     if (this.at === 'gateways') await Promise.all(this.#places.map((_, index) => this.#startGateway(index)));

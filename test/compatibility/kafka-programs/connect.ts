@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
@@ -22,7 +22,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
   fs.writeFileSync(input, '');
   fs.mkdirSync(output);
   await client.admin().createTopics([{ name: 'lines', partitions: 4 }]);
-  const ports = await freePorts(2);
+  const ports = await reservePorts(2);
   const workers = ports.map((port) => {
     const storage = ['config', 'offset', 'status'].flatMap((kind) => [
       `${kind}.storage.topic=connect-${kind}`,

@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { NodeProcess } from '../../support/node-process.js';
-import { freePorts, until } from '../../support/nodes.js';
+import { reservePorts, until } from '../../support/nodes.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
@@ -16,7 +16,7 @@ export async function loseGateway(cluster: Cluster, step: (text: string) => void
   const { client, directory } = cluster;
   await client.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS }]);
   const logOf = (name: string): string => path.join(directory, `${TOPIC}-${name}.log`);
-  const ports = await freePorts(2);
+  const ports = await reservePorts(2);
   const gateways = ports.map((port) => {
     const own = [`kafka.listener=127.0.0.1:${port}`, `kafka.gateway.set=${TOPIC}`];
     const set = [...own, `controller.quorum.voters=${cluster.voters}`].flatMap((one) => ['--set', one]);

@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import { Cluster } from './cluster.js';
 import { classPathOf, JavaProgram } from './java.js';
 
@@ -28,7 +28,7 @@ export async function copyTopics(cluster: Cluster, step: (text: string) => void)
   const classPath = classPathOf('mirror-maker');
   const there = new Cluster('brokers', { config: CONFIG });
   await there.start();
-  const ports = await freePorts(2);
+  const ports = await reservePorts(2);
   const begin = (port: number): JavaProgram => {
     const file = path.join(directory, `mirror-maker-${port}.properties`);
     fs.writeFileSync(file, propertiesOf(cluster.kafka, there.kafka, port));

@@ -5,12 +5,11 @@
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import { createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { SchemaSerde } from '@barnabas/schemas';
+import { reservePort } from '../../support/ports.js';
 import { repository, Server } from '../../support/server.js';
 
 const PACKAGES = 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2';
@@ -31,18 +30,10 @@ function python(): string {
 }
 
 /** A gateway does not print its port for Kafka clients, so one is chosen here. */
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await new Promise((resolve) => server.once('listening', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
 async function main(): Promise<number> {
   const program = python();
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-schemas-'));
-  const kafka = `127.0.0.1:${await freePort()}`;
+  const kafka = `127.0.0.1:${await reservePort()}`;
   const server = await Server.start({ dataDir, set: { 'kafka.listener': kafka } });
   const client = new BarnabasClient({ bootstrap: server.bootstrap });
   const peer = (does: 'read' | 'write', prefix: string): string => {

@@ -9,7 +9,8 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { Client } from 'pg';
-import { freePort, PostgresServer } from '../../faults/connectors/postgres-server.js';
+import { reservePort } from '../../support/ports.js';
+import { PostgresServer } from '../../faults/connectors/postgres-server.js';
 import { Server } from '../../support/server.js';
 import { compareWithPostgres } from './like-postgres.js';
 import type { Comparison } from './like-postgres.js';
@@ -77,7 +78,7 @@ async function keptUnderKills(directory: string): Promise<readonly string[]> {
 
 async function main(): Promise<number> {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-sql-'));
-  const port = await freePort();
+  const port = await reservePort();
   const [server, postgres] = await Promise.all([
     Server.start({ dataDir: path.join(directory, 'random'), set: { 'postgres.listener': `127.0.0.1:${port}` } }),
     PostgresServer.start(),

@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import { ChaosCluster } from '../../faults/chaos/cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
 import { endWith } from '../../support/long-run.js';
 import { Load, PARTITIONS, TOPIC } from './load.js';
 import { oldRelease } from './old-release.js';
@@ -27,7 +27,7 @@ async function main(): Promise<number> {
   const dataDir = mkdtempSync(path.join(os.tmpdir(), 'barnabas-upgrade-'));
   const problems: string[] = [];
   const upgraded = new Set<string>();
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: SHAPE,
     dataDir,
     logLevel: 'warn',

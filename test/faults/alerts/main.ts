@@ -10,7 +10,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { endWith } from '../../support/long-run.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import { clientDrills } from './client-drills.js';
 import { clusterDrills } from './cluster-drills.js';
 import { diskDrills } from './disk-drills.js';
@@ -50,7 +50,7 @@ async function main(): Promise<number> {
   if (unknown.length > 0) throw new Error(`there is no alert ${unknown.join(', ')}`);
   const drills = all.filter(({ alerts }) => only === undefined || alerts.some((alert) => only.includes(alert)));
   const directory = mkdtempSync(path.join(os.tmpdir(), 'barnabas-alerts-'));
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reservePorts(1);
   let stage: Stage | undefined;
   let prometheus: Prometheus | undefined;
   const seen = new Set<string>();

@@ -11,7 +11,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { SmallFileSystems } from '../chaos/full-disks.js';
 import { command } from '../../support/command.js';
 import { NodeProcess } from '../../support/node-process.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 
 const ROLES = { c: 'controller', b: 'broker', g: 'gateway' } as const;
 const FIRST = ['c1', 'c2', 'c3', 'b1', 'b2', 'b3', 'g1'] as const;
@@ -73,7 +73,7 @@ export class Stage {
   static async open(directory: string): Promise<Stage> {
     fs.mkdirSync(path.join(directory, 'logs'), { recursive: true });
     const names = [...NAMES, WORKER];
-    const ports = await freePorts(2 * names.length);
+    const ports = await reservePorts(2 * names.length);
     const byName = names.map((name, at) => [name, { grpc: ports[2 * at] ?? 0, http: ports[2 * at + 1] ?? 0 }] as const);
     const stage = new Stage(directory, new Map(byName));
     try {

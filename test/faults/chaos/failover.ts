@@ -14,8 +14,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { endWith } from '../../support/long-run.js';
-import { ChaosCluster } from './cluster.js';
-import type { ChaosNode } from './cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
+import type { ClusterNode } from '../../support/process-cluster.js';
 import { Latencies } from './latencies.js';
 import { FailoverLoad } from './failover-load.js';
 
@@ -70,7 +70,7 @@ async function main(): Promise<number> {
   console.log(
     `fail-over, ${options.mode}: ${options.runs} runs, ${options.partitions} partitions led by one of ${BROKERS} brokers, RF 3, min.insync.replicas 2, ${options.recordsPerSecond} records/s, session timeout ${set['broker.session.timeout.ms']} ms`,
   );
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 3, brokers: BROKERS, gateways: 1 },
     dataDir,
     set,
@@ -98,7 +98,7 @@ class Failover {
   readonly #results = new Map<string, Latencies>();
 
   constructor(
-    private readonly cluster: ChaosCluster,
+    private readonly cluster: ProcessCluster,
     private readonly dataDir: string,
     private readonly options: Options,
   ) {
@@ -133,7 +133,7 @@ class Failover {
   }
 
   /** All replicas in sync, and one broker leading everything. */
-  async #ready(): Promise<ChaosNode> {
+  async #ready(): Promise<ClusterNode> {
     const begunMs = performance.now();
     const admin = this.#client.admin();
     for (;;) {
@@ -155,7 +155,7 @@ class Failover {
     }
   }
 
-  async #kill(leader: ChaosNode): Promise<string> {
+  async #kill(leader: ClusterNode): Promise<string> {
     const [killedAt, killedMs] = [Date.now(), performance.now()];
     await this.cluster.kill(leader);
     const { firstMs, lastMs } = await this.#load.measure(killedMs);
@@ -168,7 +168,7 @@ class Failover {
     return `fenced after ${fencedMs} ms, first acknowledged write after ${Math.round(firstMs)} ms, every partition after ${Math.round(lastMs)} ms`;
   }
 
-  async #shutdown(leader: ChaosNode): Promise<string> {
+  async #shutdown(leader: ClusterNode): Promise<string> {
     const latencies = this.#load.collect();
     const begunMs = performance.now();
     await this.cluster.stop(leader);

@@ -3,13 +3,13 @@
  * else, so that faults may lie over each other. What it is made of (to kill, stop, pause, cut off, slow
  * down) serves runs with other plans too.
  */
-import type { ChaosCluster, ChaosNode, Role } from './cluster.js';
-import { CLIENTS } from './cluster.js';
+import type { ProcessCluster, ClusterNode, Role } from '../../support/process-cluster.js';
+import { CLIENTS } from '../../support/process-cluster.js';
 import type { FullDisks } from './full-disks.js';
 import type { Direction, PlannedFault } from './plan.js';
 
 export interface FaultContext {
-  readonly cluster: ChaosCluster;
+  readonly cluster: ProcessCluster;
   /** The broker that leads the partition as far as clients know, or -1. */
   readonly leaderOf: (partition: number) => number;
   readonly partitions: number;
@@ -74,17 +74,17 @@ export function choose<T>({ victim }: Pick<PlannedFault, 'victim'>, from: readon
 }
 
 /** The leader of some partition; any broker while there is none. */
-function leader(fault: PlannedFault, { cluster, leaderOf, partitions }: FaultContext): ChaosNode | undefined {
+function leader(fault: PlannedFault, { cluster, leaderOf, partitions }: FaultContext): ClusterNode | undefined {
   return cluster.broker(leaderOf(Math.floor(fault.victim * partitions))) ?? choose(fault, cluster.of('broker'));
 }
 
-export async function kill(cluster: ChaosCluster, node: ChaosNode | undefined): Promise<RunningFault | undefined> {
+export async function kill(cluster: ProcessCluster, node: ClusterNode | undefined): Promise<RunningFault | undefined> {
   if (node === undefined) return undefined;
   await cluster.kill(node);
   return { victim: node.name, undo: () => cluster.startNode(node) };
 }
 
-export async function stop(cluster: ChaosCluster, node: ChaosNode | undefined): Promise<RunningFault | undefined> {
+export async function stop(cluster: ProcessCluster, node: ClusterNode | undefined): Promise<RunningFault | undefined> {
   if (node === undefined) return undefined;
   await cluster.stop(node);
   return { victim: node.name, undo: () => cluster.startNode(node) };
@@ -114,8 +114,8 @@ export function pause(victims: readonly (Pausable | undefined)[]): RunningFault 
 
 function partition(
   fault: PlannedFault,
-  cluster: ChaosCluster,
-  node: ChaosNode | undefined,
+  cluster: ProcessCluster,
+  node: ClusterNode | undefined,
   from: readonly Role[],
 ): RunningFault | undefined {
   if (node === undefined) return undefined;
@@ -128,7 +128,7 @@ function partition(
 /** The links between the victim and the others, in the fault's direction. */
 export function cutOff(
   { direction, withReset }: Pick<PlannedFault, 'direction' | 'withReset'>,
-  { network }: ChaosCluster,
+  { network }: ProcessCluster,
   victim: string,
   others: readonly string[],
   fromWhom: string,
@@ -155,7 +155,7 @@ function linksOf(direction: Direction, node: string, other: string): readonly (r
   return direction === 'from' ? [out] : [back];
 }
 
-export function slow({ network, nodes }: ChaosCluster, node: ChaosNode | undefined): RunningFault | undefined {
+export function slow({ network, nodes }: ProcessCluster, node: ClusterNode | undefined): RunningFault | undefined {
   if (node === undefined) return undefined;
   const others = [...nodes.filter((other) => other !== node).map(({ name }) => name), CLIENTS];
   const links = others.flatMap((other) => [network.link(node.name, other), network.link(other, node.name)]);
@@ -172,7 +172,7 @@ export function slow({ network, nodes }: ChaosCluster, node: ChaosNode | undefin
 /** A broker whose logs are offline by it is started again, as a person would who has made room. */
 async function fillDisk(
   { cluster, disks }: FaultContext,
-  node: ChaosNode | undefined,
+  node: ClusterNode | undefined,
 ): Promise<RunningFault | undefined> {
   const process = node?.process;
   if (node === undefined || process === undefined || process.hasExited || disks === undefined) return undefined;

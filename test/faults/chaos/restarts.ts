@@ -17,8 +17,8 @@ import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { endWith } from '../../support/long-run.js';
 import { check } from './checker.js';
-import { ChaosCluster } from './cluster.js';
-import type { ChaosNode } from './cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
+import type { ClusterNode } from '../../support/process-cluster.js';
 import { DirectWriter } from './producers.js';
 import { endOffsets, readEverything } from './readers.js';
 import { Recorder } from './recorder.js';
@@ -44,7 +44,7 @@ class Restarts {
 
   constructor(
     private readonly options: Options,
-    private readonly cluster: ChaosCluster,
+    private readonly cluster: ProcessCluster,
     private readonly recorder: Recorder,
     private readonly admin: Admin,
   ) {}
@@ -98,7 +98,7 @@ class Restarts {
     console.log(`${what}: ${Math.round(tookMs)} ms, longest pause of a partition ${Math.round(pauseMs)} ms`);
   }
 
-  async #restartBroker(broker: ChaosNode, isEmpty: boolean): Promise<void> {
+  async #restartBroker(broker: ClusterNode, isEmpty: boolean): Promise<void> {
     const { cluster } = this;
     await cluster.stop(broker);
     // Not at once: the writers are in this process, and what they could not send would count as a pause.
@@ -108,7 +108,7 @@ class Restarts {
   }
 
   /** The leader gives the lead away first. */
-  async #restartController(controller: ChaosNode): Promise<void> {
+  async #restartController(controller: ClusterNode): Promise<void> {
     const { cluster, admin } = this;
     const { leaderId, voters } = await admin.describeQuorum();
     const other = voters.find(({ id }) => id !== controller.id);
@@ -125,7 +125,7 @@ class Restarts {
 }
 
 /** Its replicas are in sync. */
-async function isReady({ process, name }: ChaosNode): Promise<void> {
+async function isReady({ process, name }: ClusterNode): Promise<void> {
   const { http } = (await process?.ready) ?? {};
   if (http === undefined) throw new Error(`${name} serves no HTTP`);
   for (;;) {
@@ -168,7 +168,7 @@ async function main(): Promise<number> {
   };
   const dataDir = mkdtempSync(path.join(values['data-dir'], 'barnabas-restarts-'));
   const recorder = new Recorder(options.partitions);
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 3, brokers: 3, gateways: 2 },
     dataDir,
     logLevel: 'info',

@@ -12,8 +12,8 @@ import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { canTellOwners } from '../../support/socket-owner.js';
 import { check } from './checker.js';
-import { ChaosCluster } from './cluster.js';
-import type { Shape } from './cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
+import type { Shape } from '../../support/process-cluster.js';
 import { bringFaults, clock } from './bring-faults.js';
 import { begin } from './faults.js';
 import type { FaultContext } from './faults.js';
@@ -27,7 +27,7 @@ import type { Writer } from './producers.js';
 import { DirectReader, endOffsets, readEverything, ThinReader } from './readers.js';
 import type { Reader } from './readers.js';
 import { Recorder } from './recorder.js';
-import { SHORT_TIMES } from './short-times.js';
+import { SHORT_TIMES } from '../../support/short-times.js';
 import { tally, told } from './tally.js';
 import { createTopics } from './topics.js';
 import { TRANSACTIONS_TOPIC, TransactionsLoad } from './transactions-load.js';
@@ -127,7 +127,7 @@ class Run {
   }
 
   async run(): Promise<number> {
-    const cluster = await ChaosCluster.start({
+    const cluster = await ProcessCluster.start({
       shape: this.#options.shape,
       dataDir: this.#dataDir,
       set: { ...SETTINGS, ...this.#options.set },
@@ -187,7 +187,7 @@ class Run {
     await createTopics(client, topics);
   }
 
-  #transactionsOn({ bootstrap }: ChaosCluster): TransactionsLoad {
+  #transactionsOn({ bootstrap }: ProcessCluster): TransactionsLoad {
     const recordsPerSecond = this.#options.recordsPerSecond * TRANSACTIONAL;
     const random = new SeededRandom(this.#random.below(2 ** 31));
     this.#transactions = new TransactionsLoad({
@@ -199,7 +199,7 @@ class Run {
     return this.#transactions;
   }
 
-  #writers({ bootstrap, kafkaBootstrap }: ChaosCluster): readonly Writer[] {
+  #writers({ bootstrap, kafkaBootstrap }: ProcessCluster): readonly Writer[] {
     const recorder = this.#recorder;
     const recordsPerSecond = (this.#options.recordsPerSecond * (1 - TRANSACTIONAL)) / 6;
     const options = (name: string) => ({ name, recorder, bootstrap, topic: TOPIC, recordsPerSecond });
@@ -213,7 +213,7 @@ class Run {
     ];
   }
 
-  #readers({ bootstrap, kafkaBootstrap }: ChaosCluster): readonly Reader[] {
+  #readers({ bootstrap, kafkaBootstrap }: ProcessCluster): readonly Reader[] {
     const recorder = this.#recorder;
     const options = (name: string) => ({ name, recorder, bootstrap, topic: TOPIC });
     const random = () => new SeededRandom(this.#random.below(2 ** 31));
@@ -226,7 +226,7 @@ class Run {
     ];
   }
 
-  async #bringFaults(cluster: ChaosCluster, client: BarnabasClient): Promise<void> {
+  async #bringFaults(cluster: ProcessCluster, client: BarnabasClient): Promise<void> {
     const { partitions, faultMs } = this.#options;
     const context: FaultContext = {
       cluster,

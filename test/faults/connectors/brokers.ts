@@ -5,7 +5,8 @@ import fs from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import { freePort, installPackages } from './postgres-server.js';
+import { reservePort } from '../../support/ports.js';
+import { installPackages } from './postgres-server.js';
 
 const folderFor = (name: string): string => fs.mkdtempSync(path.join(os.tmpdir(), `barnabas-${name}-`));
 
@@ -39,7 +40,7 @@ export class MosquittoServer {
     if (!fs.existsSync('/usr/sbin/mosquitto') || !fs.existsSync('/usr/bin/mosquitto_pub')) {
       installPackages('mosquitto', 'mosquitto-clients');
     }
-    const [folder, port] = [folderFor('mosquitto'), await freePort()];
+    const [folder, port] = [folderFor('mosquitto'), await reservePort()];
     const file = path.join(folder, 'mosquitto.conf');
     const lines = [`listener ${port} 127.0.0.1`, 'allow_anonymous true', 'max_queued_messages 0', 'persistence false'];
     fs.writeFileSync(file, `${lines.join('\n')}\n`);
@@ -66,7 +67,7 @@ export class RabbitServer {
   static async start(): Promise<RabbitServer> {
     if (!fs.existsSync(RABBIT)) installPackages('rabbitmq-server');
     const folder = folderFor('rabbitmq');
-    const [port, names, nodes] = [await freePort(), await freePort(), await freePort()];
+    const [port, names, nodes] = [await reservePort(), await reservePort(), await reservePort()];
     const env = {
       ...process.env,
       HOME: folder,

@@ -6,7 +6,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import type { Connection } from 'mysql2/promise';
-import { freePort, installPackages } from './postgres-server.js';
+import { reservePort } from '../../support/ports.js';
+import { installPackages } from './postgres-server.js';
 
 const PROGRAM = '/usr/sbin/mariadbd';
 /** What the source needs of the log. Small files, so that it goes through many. */
@@ -24,7 +25,7 @@ export class MysqlServer {
     if (!fs.existsSync(PROGRAM)) installPackages('mariadb-server');
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-mariadb-'));
     if (process.getuid?.() === 0) execFileSync('chown', ['mysql', folder]);
-    const server = new MysqlServer(folder, await freePort());
+    const server = new MysqlServer(folder, await reservePort());
     const install = ['--no-defaults', ...server.#owner(), `--datadir=${server.#data}`, '--skip-test-db'];
     execFileSync('mariadb-install-db', [...install, '--auth-root-authentication-method=normal'], { stdio: 'ignore' });
     await server.up();

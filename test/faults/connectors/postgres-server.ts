@@ -2,10 +2,10 @@
 import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
-import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { Client } from 'pg';
+import { reservePort } from '../../support/ports.js';
 
 const PACKAGES = '/usr/lib/postgresql';
 
@@ -37,14 +37,6 @@ export function installPackages(...names: readonly string[]): void {
   }
 }
 
-export async function freePort(): Promise<number> {
-  const server = net.createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as net.AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
 export class PostgresServer {
   #process: ChildProcess | undefined;
 
@@ -59,7 +51,7 @@ export class PostgresServer {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-postgres-'));
     // PostgreSQL refuses to run as root.
     if (process.getuid?.() === 0) execFileSync('chown', ['postgres', folder]);
-    const server = new PostgresServer(bin, folder, await freePort());
+    const server = new PostgresServer(bin, folder, await reservePort());
     server.#run('initdb', [
       '-D',
       server.#data,

@@ -6,8 +6,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { AwsClient } from 'aws4fetch';
+import { reservePort } from '../../support/ports.js';
 import { repository } from '../../support/node-process.js';
-import { freePort, installPackages } from './postgres-server.js';
+import { installPackages } from './postgres-server.js';
 
 /** Stops a process for a while, as a machine that sleeps or is much too busy does. */
 export async function freeze(pid: number | undefined, durationMs: number): Promise<void> {
@@ -66,7 +67,7 @@ export class S3Server {
       execFileSync('python3', ['-m', 'venv', folder], { stdio: 'inherit' });
       execFileSync(path.join(folder, 'bin', 'pip'), ['install', '-q', ...MOTO], { stdio: 'inherit' });
     }
-    const port = await freePort();
+    const port = await reservePort();
     const child = spawn(program, ['-H', '127.0.0.1', '-p', String(port)], { stdio: 'ignore' });
     const server = new S3Server(child, `http://127.0.0.1:${port}`);
     const answers = (): Promise<boolean> =>

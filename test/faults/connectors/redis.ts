@@ -10,8 +10,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Random } from '@barnabas/common';
+import { reservePort } from '../../support/ports.js';
 import { compare } from './archive.js';
-import { freePort, installPackages } from './postgres-server.js';
+import { installPackages } from './postgres-server.js';
 import type { Scenario } from './scenarios.js';
 
 const PROGRAM = '/usr/bin/redis-server';
@@ -27,7 +28,7 @@ export class RedisServer {
 
   static async start(): Promise<RedisServer> {
     if (!fs.existsSync(PROGRAM)) installPackages('redis-server');
-    const server = new RedisServer(fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-redis-')), await freePort());
+    const server = new RedisServer(fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-redis-')), await reservePort());
     await server.up();
     return server;
   }

@@ -12,8 +12,8 @@ import { SeededRandom } from '@barnabas/common';
 import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
 import { bringFaults, clock } from '../chaos/bring-faults.js';
 import { check } from '../chaos/checker.js';
-import { ChaosCluster } from '../chaos/cluster.js';
-import type { Shape } from '../chaos/cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
+import type { Shape } from '../../support/process-cluster.js';
 import { FINAL } from '../chaos/history.js';
 import type { Poll } from '../chaos/history.js';
 import { planFaults } from '../chaos/plan.js';
@@ -21,7 +21,7 @@ import type { PlannedFault } from '../chaos/plan.js';
 import { DirectWriter } from '../chaos/producers.js';
 import { DirectReader, endOffsets, readEverything } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
-import { SHORT_TIMES } from '../chaos/short-times.js';
+import { SHORT_TIMES } from '../../support/short-times.js';
 import { tally, told } from '../chaos/tally.js';
 import { createTopics } from '../chaos/topics.js';
 import { beginPipelineFault, durationOf } from './faults.js';
@@ -83,7 +83,7 @@ export async function run(options: RunOptions): Promise<number> {
   const logs = path.join(dataDir, 'logs');
   mkdirSync(logs, { recursive: true });
   const inputs = new Recorder(options.partitions);
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: options.shape,
     dataDir,
     set: { ...SETTINGS, ...set },
@@ -112,7 +112,7 @@ class Outputs extends Recorder {
 }
 
 interface Parts {
-  readonly cluster: ChaosCluster;
+  readonly cluster: ProcessCluster;
   readonly workers: Workers;
   readonly inputs: Recorder;
   readonly faults: readonly PlannedFault<PipelineFaultKind>[];

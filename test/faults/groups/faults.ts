@@ -4,8 +4,8 @@
  */
 import { begin, choose, cutOff, kill, pause, slow, stop } from '../chaos/faults.js';
 import type { FaultContext, RunningFault } from '../chaos/faults.js';
-import type { ChaosCluster, ChaosNode } from '../chaos/cluster.js';
-import { CLIENTS } from '../chaos/cluster.js';
+import type { ProcessCluster, ClusterNode } from '../../support/process-cluster.js';
+import { CLIENTS } from '../../support/process-cluster.js';
 import type { PlannedFault, Span } from '../chaos/plan.js';
 import type { Fleet, Seat } from './fleet.js';
 
@@ -126,11 +126,11 @@ export async function beginGroupFault(
 }
 
 /** The gateway at the other end of a member's stream; undefined for one that has none. */
-function speakerOf(cluster: ChaosCluster, address: string): ChaosNode | undefined {
+function speakerOf(cluster: ProcessCluster, address: string): ClusterNode | undefined {
   return cluster.of('gateway').find((node) => node.isRunning && node.address === address);
 }
 
-const names = (all: readonly ChaosNode[]) => all.map(({ name }) => name);
+const names = (all: readonly ClusterNode[]) => all.map(({ name }) => name);
 
 async function replace(
   fleet: Fleet,
@@ -171,8 +171,8 @@ function hinder(
 function isolate(
   fault: PlannedFault<GroupFaultKind>,
   { cluster, fleet }: GroupFaultContext,
-  node: ChaosNode | undefined,
-  from: readonly ChaosNode[],
+  node: ClusterNode | undefined,
+  from: readonly ClusterNode[],
   fromWhom: string,
 ): RunningFault | undefined {
   if (node === undefined) return undefined;

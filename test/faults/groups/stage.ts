@@ -8,11 +8,11 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { GroupDescription } from '@barnabas/client';
-import { ChaosCluster } from '../chaos/cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
 import { DirectWriter } from '../chaos/producers.js';
 import { endOffsets } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
-import { SHORT_TIMES } from '../chaos/short-times.js';
+import { SHORT_TIMES } from '../../support/short-times.js';
 import { example, LANGUAGES, whyNot } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 import { GroupChecker } from './checker.js';
@@ -93,7 +93,7 @@ export class Stage {
   readonly checker: GroupChecker;
   readonly fleet: Fleet;
   readonly observer: Observer;
-  readonly cluster: ChaosCluster;
+  readonly cluster: ProcessCluster;
   readonly client: BarnabasClient;
   readonly #options: StageOptions;
   readonly #history: WriteStream;
@@ -107,7 +107,7 @@ export class Stage {
 
   private constructor(
     options: StageOptions,
-    parts: { cluster: ChaosCluster; recorder: Recorder; programs: Crew['programs'] },
+    parts: { cluster: ProcessCluster; recorder: Recorder; programs: Crew['programs'] },
   ) {
     const { cluster, recorder, programs } = parts;
     const { dataDir, partitions, recordsPerSecond } = options;
@@ -146,7 +146,7 @@ export class Stage {
     const recorder = new Recorder(partitions, ({ partition, values }, atMs) =>
       stage.observe({ kind: 'acknowledged', atMs, partition, values }),
     );
-    const cluster = await ChaosCluster.start({
+    const cluster = await ProcessCluster.start({
       shape: { controllers, brokers, gateways },
       dataDir,
       set: { ...SETTINGS, ...options.set },

@@ -3,7 +3,7 @@ import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import path from 'node:path';
-import { ChaosCluster } from '../chaos/cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
 import { command } from '../../support/command.js';
 import type { LoggedRecord, Place, Position } from './judge.js';
 
@@ -23,11 +23,11 @@ export class Site {
 
   private constructor(
     readonly name: string,
-    readonly cluster: ChaosCluster,
+    readonly cluster: ProcessCluster,
   ) {}
 
   static async start({ name, brokers, dataDir, onProblem }: SiteOptions): Promise<Site> {
-    const cluster = await ChaosCluster.start({
+    const cluster = await ProcessCluster.start({
       shape: { controllers: 1, brokers, gateways: 0 },
       dataDir: path.join(dataDir, name),
       set: {

@@ -8,7 +8,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, coordinatorPartition } from '@barnabas/protocol';
 import { bringFaults, clock } from '../chaos/bring-faults.js';
-import { ChaosCluster } from '../chaos/cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
 import { begin, choose, kill, pause } from '../chaos/faults.js';
 import type { FaultContext, RunningFault } from '../chaos/faults.js';
 import { planFaults } from '../chaos/plan.js';
@@ -69,7 +69,7 @@ export async function run(options: RunOptions): Promise<number> {
   const problems: string[] = [];
   const startedMs = performance.now();
   const problem = (text: string): void => void problems.push(`${clock(startedMs)} ${text}`);
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 2 },
     dataDir: options.dataDir,
     set: SETTINGS,
@@ -103,7 +103,7 @@ class Run {
 
   constructor(
     private readonly options: RunOptions,
-    private readonly cluster: ChaosCluster,
+    private readonly cluster: ProcessCluster,
     private readonly client: BarnabasClient,
     private readonly onProblem: (text: string) => void,
   ) {

@@ -8,7 +8,7 @@ import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import { NodeProcess } from '../../support/node-process.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 
 export interface ControllersOptions {
   readonly dataDir: string;
@@ -34,7 +34,7 @@ export class Controllers {
 
   static async start(options: ControllersOptions): Promise<Controllers> {
     const controllers = new Controllers(options);
-    controllers.#ports = await freePorts(SIZE);
+    controllers.#ports = await reservePorts(SIZE);
     try {
       const own = controllers.ids.filter((id) => id !== options.absent);
       await Promise.all(own.map((id) => controllers.startOne(id)));

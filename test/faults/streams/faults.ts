@@ -1,5 +1,5 @@
 /** What breaks in a kills run, and how it is mended. */
-import type { ChaosCluster } from '../chaos/cluster.js';
+import type { ProcessCluster } from '../../support/process-cluster.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import type { Instance } from './instance.js';
 
@@ -18,7 +18,7 @@ export const KILL_KINDS = Object.keys(KILLS) as readonly KillKind[];
 export async function bring(
   { kind, victim, durationMs, withReset: isStatic }: PlannedFault<KillKind>,
   instances: readonly Instance[],
-  cluster: ChaosCluster,
+  cluster: ProcessCluster,
 ): Promise<void> {
   const lasts = () => new Promise((resolve) => setTimeout(resolve, durationMs));
   const instance = instances[Math.floor(victim * instances.length)];

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
-import { ChaosCluster } from '../chaos/cluster.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
 import { Pace } from '../chaos/pace.js';
 import { describe, planFaults } from '../chaos/plan.js';
 import { endWith } from '../../support/long-run.js';
@@ -87,7 +87,7 @@ async function until(isSo: () => Promise<boolean>): Promise<boolean> {
 
 async function run(directory: string): Promise<void> {
   const random = new SeededRandom(Number(values.seed));
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 1 },
     dataDir: directory,
     set: SETTINGS,
@@ -128,7 +128,11 @@ async function run(directory: string): Promise<void> {
   }
 }
 
-async function breakThings(instances: readonly Instance[], cluster: ChaosCluster, random: SeededRandom): Promise<void> {
+async function breakThings(
+  instances: readonly Instance[],
+  cluster: ProcessCluster,
+  random: SeededRandom,
+): Promise<void> {
   const kinds = values.faults === 'none' ? [] : (values.faults.split(',') as KillKind[]);
   const totalMs = Number(values.minutes) * 60_000;
   const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds });

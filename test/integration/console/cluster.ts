@@ -6,7 +6,7 @@ import type { BarnabasClient } from '@barnabas/client';
 import { ConnectWorker } from '@barnabas/connect';
 import type { Connector, SourceTask } from '@barnabas/connect';
 import { Serdes, Streams, StreamsBuilder } from '@barnabas/streams';
-import { freePorts, Nodes, until } from '../../support/nodes.js';
+import { reservePorts, Nodes, until } from '../../support/nodes.js';
 
 /** Runs if anything takes it for HTML: the browser then shows a dialog, and the test fails. */
 export const HTML = '<img src=x onerror=alert(1)>';
@@ -29,8 +29,8 @@ export interface Cluster {
 }
 
 export async function startCluster(bigRecords: number): Promise<Cluster> {
-  const nodes = new Nodes();
-  const [connectPort = 0] = await freePorts(1);
+  const nodes = new Nodes({ productDefaults: true });
+  const [connectPort = 0] = await reservePorts(1);
   const source = await nodes.start({ name: 'source', config: SMALL });
   const node = await nodes.start({
     name: 'main',

@@ -7,7 +7,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { ServerProcess } from '../../bench/kafka/processes.js';
 import { repository } from '../../support/node-process.js';
 import { until } from '../../support/nodes.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 
 const KUBERNETES = '1.34.3';
 const ETCD = 'v3.6.15';
@@ -73,7 +73,7 @@ export class ApiServer {
 
   static async start(directory: string): Promise<ApiServer> {
     const programs = serverPrograms();
-    const [port = 0, clients = 0, peers = 0] = await freePorts(3);
+    const [port = 0, clients = 0, peers = 0] = await reservePorts(3);
     const file = (name: string): string => path.join(directory, name);
     const [store, peer] = [`http://127.0.0.1:${clients}`, `http://127.0.0.1:${peers}`];
     const etcd = new ServerProcess(

@@ -11,7 +11,7 @@ import { silentLogger } from '@barnabas/common';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { command } from '../../support/command.js';
 import { NodeProcess } from '../../support/node-process.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import { ApiServer } from './api-server.js';
 import { Cluster, helm, render } from './chart.js';
 
@@ -355,7 +355,7 @@ async function main(): Promise<number> {
   const authority = makeAuthority({ commonName: 'operator', days: 1 });
   const { key, certificate } = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
   const tls = { 'ssl.keystore.key': key, 'ssl.keystore.certificate.chain': certificate };
-  const [gateway = 0, broker = 0, probes = 0] = await freePorts(3);
+  const [gateway = 0, broker = 0, probes = 0] = await reservePorts(3);
   const listeners = {
     'gateway.listeners': `SECURED://127.0.0.1:${gateway}`,
     listeners: `SECURED://127.0.0.1:${broker},INTERNAL://127.0.0.1:0`,

@@ -14,7 +14,7 @@ import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { Kafka, logLevel } from 'kafkajs';
 import { parseAllDocuments } from 'yaml';
 import { repository } from '../../support/node-process.js';
-import { freePorts } from '../../support/ports.js';
+import { reservePorts } from '../../support/ports.js';
 import { Pods } from './pods.js';
 import type { Manifest, PodSpec } from './pods.js';
 import { replaceGateways } from './rolling-gateways.js';
@@ -195,7 +195,7 @@ async function main(): Promise<void> {
   await new Promise<void>((resolve) => machines.listen(0, '127.0.0.1', resolve));
   const pods = new Pods({
     directory,
-    ports: await freePorts(PORTS),
+    ports: await reservePorts(PORTS),
     secrets: {
       tls: { 'tls.key': key, 'tls.crt': certificate, 'ca.crt': authority.certificate },
       'barnabas-users': { users: 'admin:secret' },

@@ -1,4 +1,5 @@
-// Jest's Node environment, with two changes that remove most of the sandbox's cost per test file.
+// Jest's Node environment, with two changes that reduce the sandbox's cost per test file, and the hooks behind
+// ../test-scope.ts.
 const vm = require('node:vm');
 const { TestEnvironment } = require('jest-environment-node');
 
@@ -29,9 +30,23 @@ vm.compileFunction = (source, parameters, options) => {
 };
 
 module.exports = class extends TestEnvironment {
+  #scope = { reports: new Set(), cleanups: new Set() };
+
   constructor(config, context) {
     super(config, context);
     vm.runInContext(`const { ${BUILT_INS.join(', ')} } = globalThis;`, this.context);
     sandboxes.add(this.context);
+    this.global[Symbol.for('barnabas.test-scope')] = this.#scope;
+  }
+
+  handleTestEvent({ name, test }) {
+    if (name !== 'test_fn_failure' && name !== 'hook_failure') return;
+    const reports = [...this.#scope.reports].map((report) => report()).filter((text) => text !== '');
+    if (reports.length > 0) this.global.console.log([`Failed: ${test?.name ?? 'a hook'}`, ...reports].join('\n\n'));
+  }
+
+  async teardown() {
+    for (const cleanup of this.#scope.cleanups) cleanup();
+    await super.teardown();
   }
 };

@@ -9,7 +9,11 @@ const recipe = createHash('sha1').update(version).update(fs.readFileSync(__filen
 
 module.exports = {
   createTransformer: ({ syntax }) => ({
-    ...createTransformer({ jsc: { parser: { syntax }, target: 'es2022' }, module: { type: 'commonjs' }, sourceMaps: true }),
+    ...createTransformer({
+      jsc: { parser: { syntax }, target: 'es2022' },
+      module: { type: 'commonjs' },
+      sourceMaps: true,
+    }),
     getCacheKey: (source, file, { instrument }) =>
       createHash('sha1').update(`${recipe} ${file} ${instrument}\n`).update(source).digest('hex'),
   }),

@@ -3,6 +3,7 @@ import { PassThrough } from 'node:stream';
 import { BarnabasClient } from '@barnabas/client';
 import { systemTimers } from '@barnabas/common/node';
 import { FakeCluster } from '@barnabas/client/testing';
+import { until } from '../../../../test/support/until.js';
 import { run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';
 
@@ -298,10 +299,6 @@ describe('--group', () => {
     expect((await consume(['none', '--group', 'g'])).err).toContain('[UNKNOWN_TOPIC_OR_PARTITION]');
   });
 });
-
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
-}
 
 test('--key prints what is there of one key', async () => {
   const own = client();

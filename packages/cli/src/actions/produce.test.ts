@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
 import { FakeCluster, onMethod, times } from '@barnabas/client/testing';
 import fc from 'fast-check';
+import { until } from '../../../../test/support/until.js';
 import { openInput, run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';
 import { count } from '../text/quantities.js';
@@ -106,7 +107,7 @@ test('an interruption ends reading; what was read is sent, and the code says tha
   const interruption = new AbortController();
   const running = run(['produce', 't'], withCluster({ stdin, interrupted: interruption.signal }));
   stdin.write('first\n');
-  while (cluster.records('t').length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+  await until(() => cluster.records('t').length > 0);
   stdin.write('begun');
   interruption.abort();
   const { code, err } = await running;

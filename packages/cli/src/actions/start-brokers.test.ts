@@ -7,9 +7,9 @@ import path from 'node:path';
 import { PassThrough } from 'node:stream';
 import { Kafka, logLevel } from 'kafkajs';
 import { readIdentity } from '@barnabas/node/data-directory';
-import { freePorts } from '@barnabas/node/free-ports';
+import { until } from '../../../../test/support/until.js';
+import { reservePort } from '../../../../test/support/ports.js';
 import { run } from '../test-kit/captured-terminal.js';
-import { until } from '../test-kit/until.js';
 
 interface Ready {
   readonly bootstrap: string;
@@ -32,7 +32,7 @@ const argv = (...more: readonly string[]) => [
 /** A free port that is followed by another. */
 async function twoFreePorts(): Promise<number> {
   for (;;) {
-    const [port = 0] = await freePorts('127.0.0.1', 1);
+    const port = await reservePort();
     const next = createServer().listen(port + 1, '127.0.0.1');
     const isFree = await once(next, 'listening').then(
       () => true,

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
-import { freePorts } from '@barnabas/node/free-ports';
+import { reservePort } from '../../../../test/support/ports.js';
 import { openInput, run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';
 
@@ -62,7 +62,7 @@ test('a child of up stops when its standard input ends', async () => {
 
 test('stops also while it is starting and waits for controllers that do not come', async () => {
   const interruption = new AbortController();
-  const [nowhere = 0] = await freePorts('127.0.0.1', 1);
+  const nowhere = await reservePort();
   const argv = ['start', '--role', 'gateway', '--data-dir', root, '--log-level', 'silent', '--json'];
   const addresses = ['--port', '0', '--http-port', '0', '--set', `controller.quorum.voters=1@127.0.0.1:${nowhere}`];
   const ended = run([...argv, ...addresses], { interrupted: interruption.signal });

@@ -2,6 +2,7 @@
 import { silentLogger, VirtualTime } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import type { Answer, ExecuteOptions } from '@barnabas/sql';
+import { until } from '../../../../test/support/until.js';
 import type { SqlSession } from '../sql-service.js';
 import { settled } from '../test-kit/settled.js';
 import { errorOf, int16, PostgresClient, valuesOf } from '../test-kit/postgres-client.js';
@@ -88,10 +89,6 @@ async function ready(): Promise<PostgresClient> {
   return client;
 }
 
-async function eventually(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setImmediate(resolve));
-}
-
 const linesOf = (messages: Awaited<ReturnType<PostgresClient['query']>>): string =>
   messages.flatMap(({ type, body }) => (type === 'd' ? [body.toString()] : [])).join('');
 
@@ -168,15 +165,15 @@ test('an endless query waits for a client that does not read, and ends with it',
   answers = endless;
   client.socket.pause();
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
-  await eventually(() => given > 0);
+  await until(() => given > 0);
   for (let before = -1; before < given; await settled()) before = given;
   const waiting = given;
   // What the system keeps for a connection is some megabytes.
   expect(waiting).toBeLessThan(1_500);
   client.socket.resume();
-  await eventually(() => given > waiting + 100);
+  await until(() => given > waiting + 100);
   client.socket.destroy();
-  await eventually(() => ended === 1);
+  await until(() => ended === 1);
 });
 
 test('a client that leaves ends a query that has no rows yet', async () => {
@@ -185,7 +182,7 @@ test('a client that leaves ends a query that has no rows yet', async () => {
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
   await client.until('T');
   client.socket.destroy();
-  await eventually(() => ended === 1);
+  await until(() => ended === 1);
 });
 
 test('another connection cancels a statement by its key, and no other', async () => {

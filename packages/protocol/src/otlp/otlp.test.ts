@@ -2,6 +2,7 @@
 import path from 'node:path';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
+import { runs } from '../../../../test/support/runs.js';
 import * as otlp from './index.js';
 
 const PROTO = path.join(__dirname, '../../../../proto');
@@ -169,7 +170,7 @@ test('damaged bytes are refused, or are such a message for protobufjs too', () =
     }),
     { numRuns: 300 },
   );
-  expect(refused).toBeGreaterThan(20);
+  expect(refused).toBeGreaterThan(runs(20, 0));
   let deep: object = { stringValue: 'x' };
   for (let level = 0; level < 60; level += 1) deep = { arrayValue: { values: [deep] } };
   expect(() => encoded('logs', { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: deep }] }] }] })).toThrow('deep');

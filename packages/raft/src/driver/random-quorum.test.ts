@@ -4,9 +4,10 @@
  * lead is handed over. What was acknowledged is never lost, and all state machines see the same.
  */
 import { SeededRandom } from '@barnabas/common';
+import { runs } from '../../../../test/support/runs.js';
 import { TestQuorum } from '../test-kit/test-quorum.js';
 
-const SEEDS = Number(process.env.RAFT_SEEDS ?? 50);
+const SEEDS = Number(process.env.RAFT_SEEDS ?? runs(50));
 const FIRST_SEED = Number(process.env.RAFT_FIRST_SEED ?? 1);
 const ROUNDS = 120;
 

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { present, silentLogger } from '@barnabas/common';
 import { systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import { internal } from '@barnabas/protocol';
@@ -6,6 +5,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import { createConnector, serve } from '@barnabas/rpc';
 import type { Connector, RunningServer } from '@barnabas/rpc';
 import { MemoryStoreFactory } from '@barnabas/store';
+import { until } from '../../../../test/support/until.js';
 import { startRaft } from '../start-raft.js';
 import { directoryIdOf } from '../storage/format.js';
 import { Journal } from '../test-kit/journal.js';
@@ -15,14 +15,6 @@ import { createGrpcTransport } from './grpc-transport.js';
 /** Real time here: short enough for a test, long enough for a busy machine. */
 const CONFIG = { electionTimeoutMs: 400, heartbeatIntervalMs: 40 };
 const HOST = '127.0.0.1';
-
-async function until<T>(read: () => T | undefined | false): Promise<T> {
-  for (;;) {
-    const value = read();
-    if (value !== undefined && value !== false) return value;
-    await pause(5);
-  }
-}
 
 interface Running {
   readonly id: number;

@@ -8,6 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
+import { until } from '../../../../test/support/until.js';
 import { ListenerAdmission, REVIEW_MS } from '../admission.js';
 import type { Authenticator, ListenerIdentity } from '../admission.js';
 import { NODE_HEADERS } from '../caller.js';
@@ -67,7 +68,7 @@ test('a connection is taken at once, later or not at all, and told of when it ha
   expect(text(await client.ask(record('late')))).toBe('late');
   expect(open).toEqual(['127.0.0.1']);
   connector?.close();
-  while (open.length > 0) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => open.length === 0);
 
   verdict = undefined;
   const refused = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
@@ -75,7 +76,7 @@ test('a connection is taken at once, later or not at all, and told of when it ha
   // One that waits does not keep the server from stopping.
   verdict = 1_000_000;
   const waiting = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
-  while (open.length < 2) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => open.length >= 2);
   await server?.stop(1_000_000);
   if (!waiting.destroyed) await once(waiting, 'close');
 });

@@ -4,6 +4,7 @@ import { connect } from 'node:http2';
 import type { ClientHttp2Session, IncomingHttpHeaders, Settings } from 'node:http2';
 import { connect as connectSocket, Server } from 'node:net';
 import { deferred } from '@barnabas/common';
+import { until } from '../../../../test/support/until.js';
 import type { RunningServer } from '../types.js';
 import { service } from '../role.js';
 import { Ear, TestDefinition } from '../test-kit/index.js';
@@ -76,7 +77,7 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     expect(settings.maxConcurrentStreams).toBe(1_000);
     expect(settings.maxHeaderListSize).toBe(16 * KiB);
     // The connection's window is widened by a WINDOW_UPDATE behind the settings.
-    while ((session.state.remoteWindowSize ?? 0) < 8 * MiB) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => (session.state.remoteWindowSize ?? 0) >= 8 * MiB);
     expect(session.state.remoteWindowSize).toBe(8 * MiB);
   });
 

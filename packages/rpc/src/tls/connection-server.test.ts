@@ -7,6 +7,7 @@ import type { ConnectionOptions, TLSSocket } from 'node:tls';
 import { silentLogger, VirtualTime } from '@barnabas/common';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import type { CertifiedKey } from '@barnabas/auth';
+import { until } from '../../../../test/support/until.js';
 import { CertificateStore } from './certificate-store.js';
 import { ConnectionServer } from './connection-server.js';
 import type { ConnectionServerOptions } from './connection-server.js';
@@ -141,6 +142,6 @@ test('connections count towards the limits of their address', async () => {
   expect(await heard(first)).toBe('nobody');
   expect(await heard(plain())).toBe('closed');
   first.destroy();
-  while (open > 0) await new Promise(setImmediate);
+  await until(() => open <= 0);
   expect(await heard(plain())).toBe('nobody');
 });

@@ -1,5 +1,6 @@
 /** JSON Schema: what is valid, what is the same, and that a compatible schema allows all that was allowed before. */
 import fc from 'fast-check';
+import { runs } from '../../../../test/support/runs.js';
 import { makeValidator } from './json-document.js';
 import { json } from './index.js';
 
@@ -203,5 +204,5 @@ test('a schema that is said to be compatible allows all that was allowed before'
     }),
     { seed: 3, numRuns: 300 },
   );
-  expect(judged).toBeGreaterThan(50);
+  expect(judged).toBeGreaterThan(runs(50, 0));
 });

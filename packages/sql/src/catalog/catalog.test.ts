@@ -1,6 +1,7 @@
 /** What psql, drivers and dashboards ask of the catalog before their users ask anything. */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import { runs } from '../../../../test/support/runs.js';
 import { toCallerError } from '../errors.js';
 import type { Row } from '../expressions/scope.js';
 import { parseStatements } from '../language/parser.js';
@@ -148,7 +149,7 @@ const WORDS = (
 test('texts of any words are read, or refused', async () => {
   const random = new SeededRandom(5);
   let asked = 0;
-  for (let round = 0; round < 2_000; round++) {
+  for (let round = 0; round < runs(2_000); round++) {
     const text = Array.from({ length: random.below(16) }, () => WORDS[random.below(WORDS.length)]).join(' ');
     await ask(`SELECT ${text}`, [], CLICKS).then(
       () => (asked += 1),

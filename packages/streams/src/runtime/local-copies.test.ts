@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { BarnabasClient } from '@barnabas/client';
 import { FakeCluster } from '@barnabas/client/testing';
 import { MemoryStoreFactory } from '@barnabas/store';
+import { until } from '../../../../test/support/until.js';
 import { Serdes, Streams, StreamsBuilder, TimeWindows, queryHandler } from '../index.js';
 import type { KeyValueStore, Topology, WindowStore } from '../index.js';
 import fs from 'node:fs';
@@ -61,14 +62,14 @@ test('an instance answers from its copies of what another one has, if it is aske
       const copies = await streams.localCopies();
       return copies.length === 2 && copies.every(({ offset, endOffset }) => endOffset > 0 && offset === endOffset);
     };
-    while (!(await isCopied(instances[0])) || !(await isCopied(instances[1]))) await new Promise(setImmediate);
+    await until(async () => (await isCopied(instances[0])) && (await isCopied(instances[1])));
     const [one, two] = instances;
     // What the group says is used for a moment.
     const isSettled = async () => {
       const found = await Promise.all(WORDS.map((word) => one.queryMetadataForKey('counts', word)));
       return found.every(({ standbyServers }) => standbyServers?.length === 1);
     };
-    while (!(await isSettled())) await new Promise(setImmediate);
+    await until(isSettled);
     const answers = [];
     for (const word of WORDS) {
       const { partition, isLocal, standbyServers } = await one.queryMetadataForKey('counts', word);

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { FakeCluster } from '@barnabas/client/testing';
 import { deferred } from '@barnabas/common';
+import { until } from '../../../../test/support/until.js';
 import { Serdes, Stores, Streams, StreamsBuilder, TopologyTestDriver } from '../index.js';
 import type {
   KeyValueStore,
@@ -65,7 +66,7 @@ async function read(topic: string, count: number): Promise<readonly string[]> {
 
 async function untilHas(streams: Streams, store: string, key: string, value: unknown): Promise<void> {
   const isSo = () => streams.keyValueStore(store).some((part) => part.get(key) === value);
-  while (!isSo()) await new Promise(setImmediate);
+  await until(isSo);
 }
 
 const ownTopics = async () =>
@@ -150,7 +151,7 @@ test('another instance keeps a copy of a store that is filled from a topic', asy
   await start(pricing(), 'a', options);
   await send('prices', 'tea', '5');
   const committed = async () => (await client.admin().listGroupOffsets('app')).map(({ offset }) => offset);
-  while (!(await committed()).includes(1)) await new Promise(setImmediate);
+  await until(async () => (await committed()).includes(1));
   // The group decides which of the two has the task.
   await start(pricing(), 'b', options);
   expect(await copied.promise).toMatchObject({ store: 'prices', startOffset: 0, endOffset: 1 });

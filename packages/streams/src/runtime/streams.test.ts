@@ -9,6 +9,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { FakeCluster, onMethod, times } from '@barnabas/client/testing';
 import { deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
+import { until } from '../../../../test/support/until.js';
 import { Serdes, Streams, StreamsBuilder, StreamsError, Suppressed, TimeWindows, queryHandler } from '../index.js';
 import type { RestoreProgress, StreamsOptions, Topology } from '../index.js';
 
@@ -71,10 +72,6 @@ async function newest(
   }
   await consumer.close(100);
   return values;
-}
-
-async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await new Promise(setImmediate);
 }
 
 async function say(...lines: string[]): Promise<void> {
@@ -169,7 +166,7 @@ test('restores every batch of a changelog', async () => {
   }
   await first.close(5_000);
   const second = await start(wordCount(), 'other');
-  while (second.state !== 'RUNNING') await new Promise(setImmediate);
+  await until(() => second.state === 'RUNNING');
   const found = words.map((word) => second.keyValueStore('counts').filter((store) => store.get(word) === 1).length);
   expect(found).toEqual(words.map(() => 1));
 });
@@ -263,7 +260,7 @@ test('a processor asks for a commit', async () => {
   const producer = client.producer();
   await producer.send({ topic: 'words', value: 'a' });
   const committed = async () => (await client.admin().listGroupOffsets('app')).map(({ offset }) => offset);
-  while ((await committed())[0] !== 1) await new Promise(setImmediate);
+  await until(async () => (await committed())[0] === 1);
 });
 
 test('the instance that has a key answers queries, others say who does', async () => {
@@ -294,7 +291,7 @@ test('the instance that has a key answers queries, others say who does', async (
   const [first] = instances;
   const all = async () => (await first?.metadataForAllStreamsClients()) ?? [];
   // The second one may not have joined the group yet.
-  while ((await all()).length < 2) await new Promise(setImmediate);
+  await until(async () => (await all()).length >= 2);
   expect((await all()).map(({ server }) => `http://${server}`).sort()).toEqual([...urls].sort());
   const counting = (await first?.streamsMetadataForStore('counts')) ?? [];
   expect(counting.length).toBeGreaterThan(0);

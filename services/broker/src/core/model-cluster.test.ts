@@ -1,9 +1,10 @@
 /** Real cores joined by a lossy bag of messages; see test-kit/model-cluster.ts. */
 import { SeededRandom } from '@barnabas/common';
+import { runs } from '../../../../test/support/runs.js';
 import { ModelCluster } from './test-kit/model-cluster.js';
 import type { ModelOptions, ModelPlant } from './test-kit/model-cluster.js';
 
-const SEEDS = Number(process.env['MODEL_SEEDS'] ?? 150);
+const SEEDS = Number(process.env['MODEL_SEEDS'] ?? runs(150));
 const FIRST = Number(process.env['MODEL_SEED'] ?? 1);
 const STEPS = 1500;
 

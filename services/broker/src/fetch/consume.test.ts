@@ -1,5 +1,6 @@
 import { ERRORS, v1 } from '@barnabas/protocol';
-import { Recorded, batchEntry, batchOf, eventually, produceRequest, recordsEntry } from '../test-kit/requests.js';
+import { until } from '../../../../test/support/until.js';
+import { Recorded, batchEntry, batchOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 
 const KiB = 1024;
@@ -158,7 +159,7 @@ describe('Consume', () => {
     for (let bytes = 0; bytes < total; bytes += 4 * 512 * KiB) await broker.log.produce(produceRequest(entries));
     const consumed = consume({ start: EARLIEST, stopAtEnd: true });
     consumed.stream.pause();
-    await eventually(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is fetched');
+    await until(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is fetched');
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
     expect(broker.metrics.total('barnabas_bytes_out_total')).toBeLessThan(5 * MiB);
     consumed.stream.resume();

@@ -1,13 +1,13 @@
 import { createConnector } from '@barnabas/rpc';
 import type { ServiceClient } from '@barnabas/rpc';
 import { forEachBatch, v1 } from '@barnabas/protocol';
+import { until } from '../../../../test/support/until.js';
 import {
   Recorded,
   batchEntry,
   batchOf,
   credit,
   errorCodeOf,
-  eventually,
   produceRequest,
   recordsEntry,
   subscribe,
@@ -120,7 +120,7 @@ describe('Fetch', () => {
     await fetched.find(reached(1));
     const release = broker.store(topicId).stallWrites();
     const answer = broker.log.produce(produceRequest([recordsEntry('slow', ['b'])], v1.Acks.ALL));
-    await eventually(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
+    await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
     // A consumer that subscribes only now, from the start of the log, sees the first batch alone too.
     const late = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
     await late.find(reached(1));
@@ -418,7 +418,7 @@ describe('a consumer that never reads', () => {
     const fetched = open();
     fetched.stream.pause();
     send(fetched, subscribe({ maxBytes: 512 * KiB }), credit(2 ** 31));
-    await eventually(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is sent');
+    await until(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is sent');
     await settle();
     const sent = broker.metrics.total('barnabas_bytes_out_total');
     const read = broker.metrics.total('barnabas_log_read_bytes_total');
@@ -435,7 +435,7 @@ describe('a consumer that never reads', () => {
     const fetched = open(connector.channel(await broker.serveGrpc()).client(v1.LogServiceDefinition));
     fetched.stream.pause();
     send(fetched, subscribe({ maxBytes: 512 * KiB }), credit(2 ** 31));
-    await eventually(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is sent');
+    await until(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is sent');
     for (let turn = 0; turn < 300; turn++) await new Promise((resolve) => setImmediate(resolve));
     expect(broker.metrics.total('barnabas_bytes_out_total')).toBeLessThan(8 * MiB);
     fetched.stream.resume();

@@ -10,10 +10,11 @@
  */
 import { InvariantError, SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import { runs } from '../../../../test/support/runs.js';
 import type { HeartbeatRequest, HeartbeatResponse, TopicPartitionId } from './core/index.js';
 import { Coordinators } from './test-kit/coordinators.js';
 
-const SEEDS = 60;
+const SEEDS = runs(60);
 const STEPS = 120;
 const MEMBERS = 4;
 const PASSED_OVER = new Set([

@@ -2,7 +2,8 @@
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
-import { batchEntry, batchOf, errorCodeOf, eventually, produceRequest } from '../test-kit/requests.js';
+import { until } from '../../../../test/support/until.js';
+import { batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 import type { TestBrokerOptions } from '../test-kit/test-broker.js';
 import { WireMember, committed, settle } from './test-kit/wire-member.js';
@@ -313,7 +314,7 @@ test('a heartbeat that has nothing to learn waits, and is answered when there is
   const [one, two] = [member('g', 'one'), member('g', 'two')];
   await one.beat();
   const waiting = one.beat({ maxWaitMs: 30_000 });
-  await eventually(() => broker.metrics.sample('barnabas_group_heartbeats_held') === 1, 'a heartbeat waits');
+  await until(() => broker.metrics.sample('barnabas_group_heartbeats_held') === 1, 'a heartbeat waits');
   await two.beat();
   await waiting;
   expect([one.partitions.length, two.partitions]).toEqual([2, []]);

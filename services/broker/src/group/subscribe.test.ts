@@ -3,7 +3,8 @@ import { createConnector } from '@barnabas/rpc';
 import type { Connector, MessageStream } from '@barnabas/rpc';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
-import { batchEntry, batchOf, eventually, produceRequest } from '../test-kit/requests.js';
+import { until } from '../../../../test/support/until.js';
+import { batchEntry, batchOf, produceRequest } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 import { committed } from './test-kit/wire-member.js';
 
@@ -65,19 +66,19 @@ test('a member over gRPC joins, reads, acknowledges, is cut off, resumes and lea
     produceRequest([batchEntry('orders', batchOf(['a', 'b']), 0), batchEntry('orders', batchOf(['c']), 1)]),
   );
   const one = new Member();
-  await eventually(() => one.values.length === 3, 'one.values.length === 3');
+  await until(() => one.values.length === 3, 'one.values.length === 3');
   expect(one.values.sort()).toEqual(['a', 'b', 'c']);
   const { memberId = '', incarnation = 0 } = one.joined ?? {};
   one.stream.cancel();
   const owned = [...one.owned.values()];
   const two = new Member({ resume: { memberId, memberEpoch: one.epoch, incarnation: incarnation + 1, owned } });
-  await eventually(() => two.owned.size === 2, 'two.owned.size === 2');
+  await until(() => two.owned.size === 2, 'two.owned.size === 2');
   expect(two.joined).toMatchObject({ memberId, incarnation: 2 });
   await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['d']), 0)]));
-  await eventually(() => two.values.length === 1, 'two.values.length === 1');
+  await until(() => two.values.length === 1, 'two.values.length === 1');
   expect(two.values).toEqual(['d']);
   two.stream.end();
-  await eventually(() => two.closed !== undefined, 'two.closed !== undefined');
+  await until(() => two.closed !== undefined, 'two.closed !== undefined');
   expect(two.closed?.error).toBeUndefined();
   expect(await committed(broker.groups, 'g')).toEqual({ 0: 3, 1: 1 });
   const { groups } = await broker.groups.describeGroups({ groupIds: ['g'] });
@@ -86,27 +87,27 @@ test('a member over gRPC joins, reads, acknowledges, is cut off, resumes and lea
 
 test('a client that read its stream slowly is epochs behind when it resumes, and keeps what it has', async () => {
   const one = new Member();
-  await eventually(() => one.owned.size === 2, 'one.owned.size === 2');
+  await until(() => one.owned.size === 2, 'one.owned.size === 2');
   const { memberId = '' } = one.joined ?? {};
   const [memberEpoch, owned] = [one.epoch, [...one.owned.values()]];
   const two = new Member();
-  await eventually(() => two.owned.size === 1, 'two.owned.size === 1');
+  await until(() => two.owned.size === 1, 'two.owned.size === 1');
   const three = new Member();
-  await eventually(() => one.epoch >= memberEpoch + 2, 'two epochs later');
+  await until(() => one.epoch >= memberEpoch + 2, 'two epochs later');
   one.stream.cancel();
   const again = new Member({ resume: { memberId, memberEpoch, incarnation: 2, owned } });
-  await eventually(() => again.owned.size === 1, 'again.owned.size === 1');
+  await until(() => again.owned.size === 1, 'again.owned.size === 1');
   expect(again.joined).toMatchObject({ memberId, incarnation: 2 });
   expect([...again.owned.keys(), ...two.owned.keys()].sort()).toEqual([0, 1]);
   expect(again.epoch).toBe(one.epoch);
   for (const { stream } of [again, two, three]) stream.end();
-  await eventually(() => again.closed !== undefined, 'again.closed !== undefined');
+  await until(() => again.closed !== undefined, 'again.closed !== undefined');
 });
 
 test('a broker that stops tells its members to go on elsewhere', async () => {
   const member = new Member();
-  await eventually(() => member.owned.size === 2, 'member.owned.size === 2');
+  await until(() => member.owned.size === 2, 'member.owned.size === 2');
   await broker.role.stop(1_000);
-  await eventually(() => member.closed !== undefined, 'member.closed !== undefined');
+  await until(() => member.closed !== undefined, 'member.closed !== undefined');
   expect(member.closed?.error?.errorName).toBe('BROKER_NOT_AVAILABLE');
 });

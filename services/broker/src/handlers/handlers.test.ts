@@ -1,5 +1,6 @@
 import { v1 } from '@barnabas/protocol';
-import { errorCodeOf, eventually, produceRequest, recordsEntry } from '../test-kit/requests.js';
+import { until } from '../../../../test/support/until.js';
+import { errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 
 let broker: TestBroker;
@@ -52,7 +53,7 @@ describe('ListOffsets', () => {
     const topicId = broker.logs?.logs()[0]?.topicId ?? '';
     const release = broker.store(topicId).stallWrites();
     const answer = produce([500]);
-    await eventually(() => broker.logs?.logs()[0]?.logEndOffset === 2, 'the second is appended');
+    await until(() => broker.logs?.logs()[0]?.logEndOffset === 2, 'the second is appended');
     expect(await find({ $case: 'latest', latest: true })).toMatchObject({ offset: 1 });
     expect(await find({ $case: 'timestampMs', timestampMs: 400 })).toMatchObject({ offset: -1 });
     release();
@@ -76,7 +77,7 @@ describe('ListOffsets', () => {
     await produce([100]);
     const release = broker.store(broker.logs?.logs()[0]?.topicId ?? '').stallWrites();
     const answer = produce([500]);
-    await eventually(() => broker.logs?.logs()[0]?.logEndOffset === 2, 'the second is appended');
+    await until(() => broker.logs?.logs()[0]?.logEndOffset === 2, 'the second is appended');
     const before = await find({ $case: 'atOffset', atOffset: 1 });
     release();
     await answer;

@@ -1,14 +1,7 @@
 import { createConnector } from '@barnabas/rpc';
 import { v1 } from '@barnabas/protocol';
-import {
-  Recorded,
-  batchEntry,
-  batchOf,
-  errorCodeOf,
-  eventually,
-  produceRequest,
-  recordsEntry,
-} from '../test-kit/requests.js';
+import { until } from '../../../../test/support/until.js';
+import { Recorded, batchEntry, batchOf, errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 
 const KiB = 1024;
@@ -104,7 +97,7 @@ describe('ProduceStream', () => {
     send(answers, 1, produceRequest([recordsEntry('orders', ['a'])]));
     await answerTo(answers, 1);
     send(answers, 2, produceRequest([recordsEntry('orders', ['b'])]));
-    await eventually(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
+    await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
     answers.stream.cancel();
     await answers.end();
     expect(await endOf('orders')).toBe(2);
@@ -150,7 +143,7 @@ describe('a slow disk', () => {
       }
     });
     const queued = () => broker.metrics.sample('barnabas_queued_request_bytes');
-    await eventually(() => queued() > 0, 'bytes wait for the disk');
+    await until(() => queued() > 0, 'bytes wait for the disk');
     for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
     // One message beyond the limit for each stream, and what was on its way when it was paused.
     expect(queued()).toBeLessThanOrEqual(400 * KiB + 4 * (60 * KiB));
@@ -173,7 +166,7 @@ describe('a slow disk', () => {
     const release = broker.store(slow).stallWrites();
     const greedy = open();
     for (let id = 0; id < 100; id++) send(greedy, id, produceRequest([batchEntry('slow', batch())]));
-    await eventually(
+    await until(
       () => broker.metrics.sample('barnabas_queued_request_bytes') > 200 * KiB,
       'the greedy stream has its share',
     );

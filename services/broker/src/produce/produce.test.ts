@@ -1,6 +1,7 @@
 import { setProducerState, v1 } from '@barnabas/protocol';
+import { until } from '../../../../test/support/until.js';
 import { TestBroker } from '../test-kit/test-broker.js';
-import { batchEntry, batchOf, errorCodeOf, eventually, produceRequest, recordsEntry } from '../test-kit/requests.js';
+import { batchEntry, batchOf, errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 
 let broker: TestBroker;
 
@@ -111,7 +112,7 @@ describe('Produce', () => {
       answered = true;
       return response;
     });
-    await eventually(() => (broker.logs?.logs()[0]?.unstableBytes ?? 0) > 0, 'the append waits for the disk');
+    await until(() => (broker.logs?.logs()[0]?.unstableBytes ?? 0) > 0, 'the append waits for the disk');
     expect([answered, await endOf('orders')]).toEqual([false, 1]);
     release();
     expect((await answer).results[0]).toMatchObject({ baseOffset: 1, error: undefined });

@@ -1,8 +1,9 @@
 /** A leader over the network of the process, and a follower whose every word a test says. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
+import { until } from '../../../../test/support/until.js';
 import { CLUSTER_ID } from '../test-kit/scripted-controller.js';
-import { Recorded, batchEntry, batchOf, errorCodeOf, eventually, produceRequest } from '../test-kit/requests.js';
+import { Recorded, batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 import { gatheredLeaderStream, request } from './messages.js';
 
@@ -217,7 +218,7 @@ describe('acknowledgements', () => {
     follower.stream.write(follow());
     await answerOf(follower);
     follower.stream.write(acknowledge(0));
-    await eventually(() => broker.controller.proposals.length === 1, 'the follower is proposed');
+    await until(() => broker.controller.proposals.length === 1, 'the follower is proposed');
     expect(broker.controller.proposals[0]).toMatchObject({
       isr: [
         { brokerId: 1, brokerEpoch: -1 },
@@ -249,7 +250,7 @@ describe('acknowledgements', () => {
     follower.stream.write(follow());
     await answerOf(follower);
     follower.stream.write(acknowledge(0));
-    await eventually(() => broker.controller.proposals.length === 1, 'the follower is proposed');
+    await until(() => broker.controller.proposals.length === 1, 'the follower is proposed');
     for (const fenced of [true, false]) {
       broker.controller.append({
         $case: 'brokerRegistrationChange',
@@ -261,7 +262,7 @@ describe('acknowledgements', () => {
         },
       });
     }
-    await eventually(() => broker.controller.proposals.length === 2, 'it is proposed again');
+    await until(() => broker.controller.proposals.length === 2, 'it is proposed again');
   });
 });
 

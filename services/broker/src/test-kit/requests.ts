@@ -3,6 +3,7 @@ import { deferred } from '@barnabas/common';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import type { BarnabasError, ProducerState } from '@barnabas/protocol';
 import type { MessageStream } from '@barnabas/rpc';
+import { until } from '../../../../test/support/until.js';
 
 /** A batch of records with these values, as a producer sends it. */
 export function batchOf(values: readonly (string | Buffer)[], producer?: ProducerState): Buffer {
@@ -90,14 +91,5 @@ export class Recorded<In, Out> {
     const changed = this.#changed;
     this.#changed = deferred<void>();
     changed.resolve();
-  }
-}
-
-/** Waits, turn by turn of the event loop, until a condition holds. */
-export async function eventually(condition: () => boolean, what: string): Promise<void> {
-  const deadline = Date.now() + 10_000;
-  while (!condition()) {
-    if (Date.now() > deadline) throw new Error(`it never came to be: ${what}`);
-    await new Promise((resolve) => setImmediate(resolve));
   }
 }

@@ -2,7 +2,8 @@
 import { TRANSACTION_VERSION } from '@barnabas/metadata';
 import { BatchBuilder, internal, markerRecord, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
-import { Recorded, batchEntry, errorCodeOf, eventually, produceRequest } from '../test-kit/requests.js';
+import { until } from '../../../../test/support/until.js';
+import { Recorded, batchEntry, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 
 const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
@@ -218,10 +219,8 @@ test('an operator sees what hangs, and ends it', async () => {
   expect((await transactions.abortTransaction(v1.AbortTransactionRequest.create({ transactionalId: 'p' }))).error).toBe(
     undefined,
   );
-  let open = 0;
-  while (open >= 0) open = (await describe())?.producers[0]?.transactionStartOffset ?? 0;
+  await until(async () => ((await describe())?.producers[0]?.transactionStartOffset ?? 0) < 0);
   expect(await read(READ_COMMITTED)).toEqual([]);
-  await eventually(() => true, 'the end');
 });
 
 test('a batch without the flag is a whole transaction, of the present producer alone', async () => {

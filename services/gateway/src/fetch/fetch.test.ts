@@ -1,6 +1,7 @@
 import { BarnabasError, decodeRecords, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import { batchEntry, batchOf, eventually, Inbox, request, settled, TestCluster } from '../test-kit/index.js';
+import { until } from '../../../../test/support/until.js';
+import { batchEntry, batchOf, Inbox, request, settled, TestCluster } from '../test-kit/index.js';
 
 const code = (name: ErrorName) => ERRORS[name].code;
 const CREDIT = 1_000_000_000;
@@ -331,7 +332,7 @@ describe('consume', () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('old'));
     const inbox = consume({ maxRecords: 1 });
-    await eventually(() => cluster.broker(1).subscribed.length === 1);
+    await until(() => cluster.broker(1).subscribed.length === 1);
     cluster.broker(1).append('clicks', 0, batchOf('new'));
     await inbox.closed;
     expect(texts(inbox)).toEqual(['new']);
@@ -348,7 +349,7 @@ describe('consume', () => {
     expect(await none.closed).toBeUndefined();
     expect(texts(none)).toEqual([]);
     const later = consume({ start: at(1001), partitions: [0], maxRecords: 1 });
-    await eventually(() => cluster.broker(1).subscribed.at(-1) === 'clicks-0@1');
+    await until(() => cluster.broker(1).subscribed.at(-1) === 'clicks-0@1');
     cluster.broker(1).append('clicks', 0, batchOf('new'));
     expect(await later.closed).toBeUndefined();
     expect(texts(later)).toEqual(['new']);
@@ -423,7 +424,7 @@ describe('consume', () => {
     cluster.controller.createTopic('doomed', [1]);
     const doomed = consume({ topic: 'doomed' });
     const other = consume({});
-    await eventually(() => cluster.broker(1).subscribed.length === 2);
+    await until(() => cluster.broker(1).subscribed.length === 2);
     cluster.controller.deleteTopic('doomed');
     expect((await doomed.closed)?.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     await cluster.gateway.stop(1_000);

@@ -1,7 +1,8 @@
 /** What one client does through a gateway is felt by that client alone. */
 import { BarnabasError, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import { eventually, recordsEntry, request, settled, TestCluster } from '../test-kit/index.js';
+import { until } from '../../../../test/support/until.js';
+import { recordsEntry, request, settled, TestCluster } from '../test-kit/index.js';
 
 const code = (name: ErrorName) => ERRORS[name].code;
 const codes = (response: v1.ProduceResponse) => response.results.map(({ error }) => error?.code ?? 0);
@@ -155,6 +156,6 @@ test('a client that was told of a time-out still holds the memory of what is on 
     Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(await cluster.metrics.expose())?.[1]);
   expect(await queued()).toBeGreaterThan(4000);
   cluster.broker(1).release();
-  await eventually(() => cluster.broker(1).values('alive', 0).length === 1);
-  while ((await queued()) > 0) await settled();
+  await until(() => cluster.broker(1).values('alive', 0).length === 1);
+  await until(async () => (await queued()) <= 0);
 });

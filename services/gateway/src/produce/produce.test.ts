@@ -2,16 +2,8 @@ import { partitionForKey } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { BarnabasError, decodeRecords, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import {
-  batchEntry,
-  batchOf,
-  eventually,
-  Inbox,
-  recordsEntry,
-  request,
-  settled,
-  TestCluster,
-} from '../test-kit/index.js';
+import { until } from '../../../../test/support/until.js';
+import { batchEntry, batchOf, Inbox, recordsEntry, request, settled, TestCluster } from '../test-kit/index.js';
 
 const code = (name: ErrorName) => ERRORS[name].code;
 const codes = (response: v1.ProduceResponse) => response.results.map(({ error }) => error?.code ?? 0);
@@ -99,7 +91,7 @@ describe('batches', () => {
     const broker = cluster.broker(1);
     broker.hold();
     const answer = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('once'))));
-    await eventually(() => broker.values('clicks', 0).length === 1);
+    await until(() => broker.values('clicks', 0).length === 1);
     cluster.kill(broker);
     expect(codes(await answer)).toEqual([code('NETWORK_EXCEPTION')]);
     cluster.revive(broker);
@@ -122,7 +114,7 @@ describe('batches', () => {
     inbox.stream.end();
     await inbox.closed;
     expect(inbox.messages.map(({ correlationId }) => correlationId)).toEqual([3]);
-    await eventually(() => cluster.broker(1).values('clicks', 0).length === 2);
+    await until(() => cluster.broker(1).values('clicks', 0).length === 2);
   });
 });
 
@@ -247,7 +239,7 @@ describe('records', () => {
     const ofOther = request(recordsEntry('clicks', ['b'], { partition: 0 }));
     expect(codes(await cluster.client('other').produce(ofOther))).toEqual([0]);
     broker.release();
-    while (codes(await send(20_000))[0] !== 0) await settled();
+    await until(async () => codes(await send(20_000))[0] === 0);
     expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
   });
 
@@ -264,10 +256,10 @@ describe('records', () => {
     // The gateway pauses before it sends `first` again.
     sound.refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
     send(1, 'first');
-    await eventually(() => sound.produceRequests >= 3);
+    await until(() => sound.produceRequests >= 3);
     lacking.hold(1);
     send(0, 'held');
-    await eventually(() => lacking.produceRequests === 1);
+    await until(() => lacking.produceRequests === 1);
     lacking.refuse = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     send(0, 'refused');
     await inbox.until(() => inbox.messages.length === 1);
@@ -324,7 +316,7 @@ describe('a topic that is being created', () => {
       });
     send('first');
     const known = { topics: [], allowAutoTopicCreation: false, brokersOnly: false };
-    while ((await cluster.metadata.getMetadata(known)).topics.length === 0) await settled();
+    await until(async () => (await cluster.metadata.getMetadata(known)).topics.length > 0);
     send('second');
     await settled();
     answered.resolve();
@@ -347,7 +339,7 @@ describe('a topic that is being created', () => {
       });
     }
     // Nothing has been answered, and both are there.
-    await eventually(() => broker.values('fresh', 0).length === 1 && broker.values('fresh', 1).length === 1);
+    await until(() => broker.values('fresh', 0).length === 1 && broker.values('fresh', 1).length === 1);
     broker.release();
     await inbox.until(() => inbox.messages.length === 2);
     inbox.stream.cancel();
@@ -434,11 +426,11 @@ describe('bad requests', () => {
         request: request(batchEntry('clicks', 0, batchOf(`${index}`))),
       });
     }
-    await eventually(() => broker.values('clicks', 0).length > 0);
+    await until(() => broker.values('clicks', 0).length > 0);
     inbox.stream.cancel();
     await inbox.closed;
     broker.release();
-    await eventually(() => broker.values('clicks', 0).length === 3);
+    await until(() => broker.values('clicks', 0).length === 3);
     const response = await log.produce(request(batchEntry('clicks', 0, batchOf('next'))));
     expect(codes(response)).toEqual([0]);
   });
@@ -482,7 +474,7 @@ describe('back-pressure', () => {
     broker.hold();
     const batch = batchOf(Buffer.alloc(120_000));
     const first = cluster.log.produce(request(batchEntry('clicks', 0, batch)));
-    await eventually(() => broker.values('clicks', 0).length === 1);
+    await until(() => broker.values('clicks', 0).length === 1);
     await expect(cluster.log.produce(request(batchEntry('clicks', 0, batch)))).rejects.toMatchObject({
       errorName: 'THROTTLING_QUOTA_EXCEEDED',
     });
@@ -501,7 +493,7 @@ describe('back-pressure', () => {
       answerEarly: false,
       request: request(batchEntry('clicks', 0, batchOf('last'))),
     });
-    await eventually(() => broker.values('clicks', 0).length === 1);
+    await until(() => broker.values('clicks', 0).length === 1);
     const stopped = cluster.gateway.stop(10_000);
     await settled();
     broker.release();
@@ -528,7 +520,7 @@ describe('back-pressure', () => {
       answerEarly: false,
       request: request(recordsEntry('clicks', ['y'], { partition: 0 })),
     });
-    await eventually(() => cluster.broker(1).values('clicks', 0).length === 2);
+    await until(() => cluster.broker(1).values('clicks', 0).length === 2);
     await cluster.gateway.stop(30);
     expect(await inbox.closed).toBeUndefined();
     const answered = inbox.messages.map(({ correlationId, response }) => [

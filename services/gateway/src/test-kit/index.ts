@@ -6,6 +6,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { MakeEdge } from '@barnabas/edge';
 import { createConnector, LocalNetwork, serve } from '@barnabas/rpc';
 import type { Connector, Environment, MessageStream, RunningServer } from '@barnabas/rpc';
+import { until } from '../../../../test/support/until.js';
 import { gatewayConfig } from '../config.js';
 import { createGateway } from '../gateway.js';
 import type { Gateway } from '../gateway.js';
@@ -166,11 +167,6 @@ export class Inbox<In, Out> {
   until(ready: () => boolean): Promise<void> {
     return ready() ? Promise.resolve() : new Promise((resolve) => this.#waiting.push({ ready, resolve }));
   }
-}
-
-/** Waits for a condition that no event announces to this test. */
-export async function eventually(ready: () => boolean): Promise<void> {
-  while (!ready()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 /** The event loop has gone round often enough for everything in this process to have arrived. */

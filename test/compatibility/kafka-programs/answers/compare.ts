@@ -4,7 +4,7 @@
  */
 import { installPeers } from '../../../bench/kafka/peers.js';
 import { KafkaServer } from '../../../bench/kafka/servers.js';
-import { freePorts, Nodes } from '../../../support/nodes.js';
+import { reservePorts, Nodes } from '../../../support/nodes.js';
 import { askAsAdministrator } from './administration.js';
 import { Asker } from './asker.js';
 import { askAsGroups } from './groups.js';
@@ -37,10 +37,10 @@ const KNOWN: readonly (readonly [RegExp, string])[] = [
 
 export async function compareAnswers(step: (text: string) => void): Promise<readonly string[]> {
   installPeers();
-  const nodes = new Nodes();
+  const nodes = new Nodes({ productDefaults: true });
   const kafka = new KafkaServer(nodes.root);
   try {
-    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const address = `127.0.0.1:${(await reservePorts(1))[0]}`;
     await nodes.start({ name: 'node', config: { 'kafka.listener': address, 'group.initial.rebalance.delay.ms': 0 } });
     await kafka.launch();
     await kafka.serving();

@@ -10,6 +10,7 @@
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import fc from 'fast-check';
+import { runs } from '../../../../../test/support/runs.js';
 import { FakeGroup } from '../../testing/fake-group.js';
 import type { FakeTopicPartition } from '../../testing/fake-group.js';
 import { heartbeatRequest, toAnswer } from '../group-wire.js';
@@ -342,5 +343,5 @@ test('whatever happens, partitions have one owner, and in the end all have one',
     }),
     { numRuns: 40 },
   );
-  expect(moves).toBeGreaterThan(400);
+  expect(moves).toBeGreaterThan(10 * runs(40));
 });

@@ -1,7 +1,8 @@
 /** Random lives of groups; what is judged stands in test-kit/lives.ts. GROUP_LIVES=n runs n seeds. */
+import { runs } from '../../../../../test/support/runs.js';
 import { GroupLife } from './test-kit/lives.js';
 
-const SEEDS = Number(process.env['GROUP_LIVES'] ?? 60);
+const SEEDS = Number(process.env['GROUP_LIVES'] ?? runs(60));
 const STEPS = 400;
 
 test.each([

@@ -3,6 +3,7 @@
  * same number together.
  */
 import fc from 'fast-check';
+import { runs } from '../../../../../test/support/runs.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
 import { sortedMembers, stateOf, targetOf } from './group-image.js';
@@ -193,5 +194,5 @@ test('partitions stay with owners that can work on them until others can, and al
     { seed: 441, numRuns: 50 },
   );
   // Lives without a takeover prove nothing.
-  expect(takenOver).toBeGreaterThan(10);
+  expect(takenOver).toBeGreaterThan(runs(10, 0));
 });

@@ -5,10 +5,11 @@
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import { runs } from '../../../../../../test/support/runs.js';
 import type { TestCoordinator } from '../test-kit/coordinator.js';
 import { TestInstance, settle, streamsCoordinator } from '../test-kit/instance.js';
 
-const LIVES = 25;
+const LIVES = runs(25);
 const STEPS = 120;
 const PARTITIONS = 5;
 const SESSION_MS = 45_000;
