@@ -2,7 +2,7 @@
 // dependencies when package-lock.json has changed since the last install, compiles when a
 // source is newer than the last build. When nothing changed it costs a few milliseconds.
 // The barnabas command starts without a check of types, which takes most of the time.
-// Needs nothing but Node and npm. `--build` forces the compile.
+// Needs nothing but Node and npm. `--build` forces the compile, and `--no-types` skips the type check.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -17,6 +17,7 @@ const buildStamp = path.join(root, 'node_modules', '.barnabas-build');
 const typesStamp = path.join(root, 'node_modules', '.barnabas-types');
 /** The barnabas command imports this file, and starts without declarations. */
 const isProgram = path.resolve(process.argv[1] ?? '') === fileURLToPath(import.meta.url);
+const checksTypes = isProgram && !process.argv.includes('--no-types');
 const lock = path.join(root, '.setup-lock');
 
 function say(text) {
@@ -110,7 +111,7 @@ const force = process.argv.includes('--build');
 const ready = () => {
   if (read(installStamp) !== lockHash()) return false;
   const fingerprint = sourceFingerprint();
-  return read(buildStamp) === fingerprint && (!isProgram || read(typesStamp) === fingerprint);
+  return read(buildStamp) === fingerprint && (!checksTypes || read(typesStamp) === fingerprint);
 };
 
 if (force || !ready()) {
@@ -129,7 +130,7 @@ if (force || !ready()) {
       say(`compiled ${await transpile(root)} files in ${Math.round((Date.now() - started) / 1000)} s`);
       fs.writeFileSync(buildStamp, fingerprint);
     }
-    if (force || (isProgram && read(typesStamp) !== fingerprint)) {
+    if (force || (checksTypes && read(typesStamp) !== fingerprint)) {
       // The programs of test/ and all that they use. Jest's tests are checked by `npm run check`.
       run('checking types', process.execPath, [compiler, '-b', 'test']);
       fs.writeFileSync(typesStamp, fingerprint);

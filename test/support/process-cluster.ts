@@ -1,16 +1,16 @@
 /**
- * The cluster of a chaos run: a process for each node, each reached by the others and by clients
- * through a FaultyNetwork. Starts, kills, stops and pauses processes; reports those that end without
- * having been told to, and starts them again.
+ * The multi-process cluster harness: one process per node. Nodes and clients connect through a FaultyNetwork unless the
+ * cluster is direct. Starts, stops and kills processes, and reports and restarts those that exit unexpectedly.
  */
 import { randomUUID } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import { FaultyNetwork } from './faulty-network.js';
 import { NodeProcess } from './node-process.js';
-import { reservePorts } from './ports.js';
+import { reservePort } from './ports.js';
 import { ownerOf } from './socket-owner.js';
+import { reportOnFailure } from './test-scope.js';
 
 export type Role = 'controller' | 'broker' | 'gateway';
 
@@ -30,12 +30,22 @@ export interface ClusterOptions {
   readonly withKafka?: boolean;
   /** Nothing lies between the nodes: for measurements. */
   readonly isDirect?: boolean;
-  /** A process has ended that the test did not stop. */
-  readonly onUnexpectedExit: (node: ClusterNode, how: string) => void;
+  /** Called when a process exits that the test did not stop. If set, the node is then restarted. */
+  readonly onUnexpectedExit?: (node: ClusterNode, how: string) => void;
   /** Called with the data directory of each broker, before it starts for the first time. */
   readonly prepareDisk?: (dataDir: string) => void;
   /** Whose release the node runs; undefined: this one's. */
   readonly programOf?: (node: ClusterNode) => string | undefined;
+  /** Nodes for which this returns true get an address, but the caller starts them. */
+  readonly isDeferred?: (node: ClusterNode) => boolean;
+}
+
+/** Options for one start of one node. */
+export interface StartOptions {
+  /** A program that runs the node, such as `prlimit`. */
+  readonly launcher?: readonly string[];
+  /** Overrides the cluster's configuration. */
+  readonly set?: Readonly<Record<string, string | number>>;
 }
 
 /** The name of the workload, which runs in this process and is no node. */
@@ -44,11 +54,13 @@ export const CLIENTS = 'clients';
 const STOP_ORDER: readonly Role[] = ['gateway', 'broker', 'controller'];
 const RESTART_AFTER_MS = 500;
 const GRACE_MS = 10_000;
+const REPORTED_LINES = 30;
 
 export class ClusterNode {
   readonly name: string;
   port = 0;
   advertisedPort = 0;
+  httpPort = 0;
   /** For clients of Apache Kafka, at gateways that serve them. */
   kafka: { readonly port: number; readonly advertisedPort: number } | undefined;
   process: NodeProcess | undefined;
@@ -77,7 +89,8 @@ export class ProcessCluster {
   /** Processes beside the nodes that have names of their own on the network, by process id. */
   others: () => Iterable<readonly [pid: number, name: string]> = () => [];
   readonly #options: ClusterOptions;
-  readonly #clusterId = randomUUID();
+  readonly clusterId = randomUUID();
+  readonly #stopReporting = reportOnFailure(() => this.#logTails());
   #isClosing = false;
 
   private constructor(options: ClusterOptions) {
@@ -107,21 +120,21 @@ export class ProcessCluster {
   static async start(options: ClusterOptions): Promise<ProcessCluster> {
     const cluster = new ProcessCluster(options);
     mkdirSync(path.join(options.dataDir, 'logs'), { recursive: true });
-    const ports = await reservePorts(cluster.nodes.length);
-    for (const [index, node] of cluster.nodes.entries()) {
-      node.port = ports[index] ?? 0;
-      node.advertisedPort = options.isDirect === true ? node.port : await cluster.network.open(node.name, node.port);
-    }
-    const gateways = options.withKafka === true ? cluster.of('gateway') : [];
-    for (const [index, port] of (await reservePorts(gateways.length)).entries()) {
-      const [node, isDirect] = [gateways[index], options.isDirect === true];
-      if (node === undefined) continue;
-      node.kafka = { port, advertisedPort: isDirect ? port : await cluster.network.open(node.name, port) };
+    const advertise = async ({ name }: ClusterNode, port: number) =>
+      options.isDirect === true ? port : await cluster.network.open(name, port);
+    for (const node of cluster.nodes) {
+      node.port = await reservePort();
+      node.httpPort = await reservePort();
+      node.advertisedPort = await advertise(node, node.port);
+      if (node.role !== 'gateway' || options.withKafka !== true) continue;
+      const port = await reservePort();
+      node.kafka = { port, advertisedPort: await advertise(node, port) };
     }
     try {
       for (const node of cluster.of('broker')) options.prepareDisk?.(cluster.dataDirOf(node));
       await Promise.all(
         cluster.nodes.map(async (node) => {
+          if (options.isDeferred?.(node)) return;
           await cluster.startNode(node);
           await node.process?.ready;
         }),
@@ -145,6 +158,13 @@ export class ProcessCluster {
     return this.of('broker').find((node) => node.id === id);
   }
 
+  /** The value of controller.quorum.voters. */
+  get voters(): string {
+    return this.of('controller')
+      .map(({ id, address }) => `${id}@${address}`)
+      .join(',');
+  }
+
   /** Where clients begin: the gateways. */
   get bootstrap(): readonly string[] {
     return this.of('gateway').map(({ address }) => address);
@@ -156,14 +176,15 @@ export class ProcessCluster {
   }
 
   /** Starts the node unless it runs; resolves when it serves, or has ended again. */
-  async startNode(node: ClusterNode): Promise<void> {
+  async startNode(node: ClusterNode, { launcher = [], set = {} }: StartOptions = {}): Promise<void> {
     if (node.isRunning || this.#isClosing) return;
     node.isExpectedToEnd = false;
     const program = this.#options.programOf?.(node);
     const process = new NodeProcess({
       ...(program === undefined ? {} : { program }),
-      args: this.#argsOf(node),
-      logFile: path.join(this.#options.dataDir, 'logs', `${node.name}.log`),
+      args: this.#argsOf(node, { ...this.#options.set, ...set }),
+      logFile: this.#logFileOf(node),
+      launcher,
     });
     node.process = process;
     void this.#watch(node, process);
@@ -181,7 +202,7 @@ export class ProcessCluster {
     if (process === undefined || process.hasExited) return;
     node.isExpectedToEnd = true;
     const timer = setTimeout(() => {
-      this.#options.onUnexpectedExit(node, `has not stopped in ${3 * GRACE_MS} ms after SIGTERM and is killed`);
+      this.#options.onUnexpectedExit?.(node, `has not stopped in ${3 * GRACE_MS} ms after SIGTERM and is killed`);
       process.signal('SIGKILL');
     }, 3 * GRACE_MS);
     await process.stop();
@@ -206,26 +227,36 @@ export class ProcessCluster {
   /** Ends everything, in whatever state it is. */
   async close(): Promise<void> {
     this.#isClosing = true;
+    this.#stopReporting();
     await this.killAll();
     await this.network.close();
   }
 
   async #watch(node: ClusterNode, process: NodeProcess): Promise<void> {
     const { code, signal } = await process.exited;
-    if (node.isExpectedToEnd || this.#isClosing) return;
+    if (node.isExpectedToEnd || this.#isClosing || this.#options.onUnexpectedExit === undefined) return;
     this.#options.onUnexpectedExit(node, `has ended by itself with ${signal ?? `code ${code}`}`);
     await new Promise((resolve) => setTimeout(resolve, RESTART_AFTER_MS));
     if (node.process === process) await this.startNode(node);
   }
 
-  #argsOf(node: ClusterNode): readonly string[] {
+  #logFileOf({ name }: ClusterNode): string {
+    return path.join(this.#options.dataDir, 'logs', `${name}.log`);
+  }
+
+  #logTails(): string {
+    const files = this.nodes.map((node) => this.#logFileOf(node)).filter((file) => existsSync(file));
+    const tail = (file: string) => readFileSync(file, 'utf8').split('\n').slice(-REPORTED_LINES).join('\n');
+    return files.map((file) => `End of ${file}:\n${tail(file)}`).join('\n');
+  }
+
+  #argsOf(node: ClusterNode, set: ClusterOptions['set']): readonly string[] {
     const { role, id, port, address, kafka } = node;
-    const { set, logLevel } = this.#options;
-    const voters = this.of('controller').map((controller) => `${controller.id}@${controller.address}`);
+    const { logLevel } = this.#options;
     const ports: Readonly<Record<Role, readonly string[]>> = {
       controller: ['--controller-port', String(port)],
       broker: ['--broker-port', String(port), '--set', `advertised.listeners=CLIENT://${address}`],
-      gateway: ['--port', String(port), '--http-port', '0'],
+      gateway: ['--port', String(port)],
     };
     const kafkaPorts = {
       'kafka.listener': `127.0.0.1:${kafka?.port}`,
@@ -233,8 +264,8 @@ export class ProcessCluster {
     };
     return [
       ...['start', '--role', role, '--data-dir', this.dataDirOf(node), '--node-id', String(id)],
-      ...['--cluster-id', this.#clusterId, '--host', '127.0.0.1', ...ports[role]],
-      ...['--set', `controller.quorum.voters=${voters.join(',')}`],
+      ...['--cluster-id', this.clusterId, '--host', '127.0.0.1', '--http-port', String(node.httpPort), ...ports[role]],
+      ...['--set', `controller.quorum.voters=${this.voters}`],
       ...Object.entries({ ...(kafka && kafkaPorts), ...set }).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
       ...['--log-level', logLevel, '--grace-ms', String(GRACE_MS), '--json', '--stop-with-stdin'],
     ];

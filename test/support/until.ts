@@ -17,6 +17,8 @@ const { setTimeout: realSetTimeout, clearTimeout: realClearTimeout, setImmediate
 const QUICK_ATTEMPTS = 50;
 const TIMED_OUT = Symbol('timed out');
 
+class WaitTimeout extends Error {}
+
 /**
  * Calls `condition` until it returns something other than `false`, `undefined` or `null`, and returns that value.
  * Rejects at the deadline, even if a call of `condition` is still pending.
@@ -28,7 +30,7 @@ export async function until<T>(
   const given: UntilOptions = typeof options === 'string' ? { what: options } : options;
   const { what = condition.toString(), timeoutMs = 45_000, intervalMs, retryErrors = false } = given;
   // Created before the first await, so that its stack shows the caller.
-  const failure = new Error();
+  const failure = new WaitTimeout();
   let timer: NodeJS.Timeout | undefined;
   const deadline = new Promise<typeof TIMED_OUT>((resolve) => {
     timer = realSetTimeout(() => resolve(TIMED_OUT), timeoutMs);
@@ -56,4 +58,21 @@ export async function until<T>(
   }
   failure.message = `Timed out after ${timeoutMs} ms waiting for: ${what}\n${last}`;
   throw failure;
+}
+
+/** `until` with the limit of the long suites: five minutes, polling five times a second. */
+export async function waitFor(
+  what: string,
+  condition: () => boolean | Promise<boolean>,
+  options: UntilOptions = {},
+): Promise<void> {
+  await until(condition, { what, timeoutMs: 300_000, intervalMs: 200, ...options });
+}
+
+/** Like `waitFor`, for a suite that reports a timeout as a finding and continues. Returns false at the deadline. */
+export function comesTrue(condition: () => boolean | Promise<boolean>, timeoutMs = 180_000): Promise<boolean> {
+  return until(condition, { timeoutMs, intervalMs: 200 }).catch((error: unknown) => {
+    if (error instanceof WaitTimeout) return false;
+    throw error;
+  });
 }

@@ -9,7 +9,7 @@ import { formatAddress } from '@barnabas/common/config';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
 import { NodeProcess } from '../../support/node-process.js';
 import { addressOf, reservePorts, Nodes } from '../../support/nodes.js';
-import { waitFor } from './waiting.js';
+import { waitFor } from '../../support/until.js';
 
 const BROKERS = 3;
 /** Of groups: dead members are noticed soon. */

@@ -4,6 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { waitFor } from '../../support/until.js';
 import { reservePorts } from '../../support/ports.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
@@ -12,7 +13,6 @@ const GROUP = 'workers';
 const LINES = 2_000;
 const BATCH = 50;
 const PAUSE_MS = 500;
-const LIMIT_MS = 120_000;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -42,7 +42,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
   });
   try {
     const [first = 0] = ports;
-    await until('a worker that answers', async () => (await ask(first, 'connectors')) !== undefined);
+    await waitFor('a worker that answers', async () => (await ask(first, 'connectors')) !== undefined);
     await create(first, 'source', { 'connector.class': 'LineSource', 'tasks.max': '1', file: input, topic: 'lines' });
     await create(first, 'sink', {
       'connector.class': 'LineSink',
@@ -50,7 +50,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
       directory: output,
       topics: 'lines',
     });
-    await until('five tasks that run, at both workers', async () => {
+    await waitFor('five tasks that run, at both workers', async () => {
       const tasks = await tasksAt(first);
       return tasks.length === 5 && new Set(tasks.map(({ worker_id: worker }) => worker)).size === 2;
     });
@@ -68,19 +68,11 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
       const all = moved();
       return Array.from({ length: LINES }, (_, at) => `line ${at}`).filter((line) => !all.has(line));
     };
-    await until('all lines', async () => missing().length === 0).catch(() => undefined);
+    await waitFor('all lines', async () => missing().length === 0).catch(() => undefined);
     const lost = missing();
     return lost.length === 0 ? [] : [`Connect: ${lost.length} lines are missing, such as ${lost[0]}`];
   } finally {
     await Promise.all(workers.map((worker) => worker.end('SIGTERM')));
-  }
-}
-
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + LIMIT_MS;
-  while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`Connect: ${LIMIT_MS / 1000} s without ${what}`);
-    await pause(200);
   }
 }
 
@@ -91,7 +83,7 @@ async function ask(port: number, place: string): Promise<unknown> {
 }
 
 async function create(port: number, name: string, config: Readonly<Record<string, string>>): Promise<void> {
-  await until(`connector ${name}`, async () => {
+  await waitFor(`connector ${name}`, async () => {
     const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(config) };
     return (await fetch(`http://127.0.0.1:${port}/connectors/${name}/config`, request)).ok;
   });

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Cluster } from './cluster.js';
-import { comesTrue } from './waiting.js';
+import { comesTrue } from '../../support/until.js';
 import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, valueAt, watchOutage } from './watched.js';
 import type { Monitor, Stage } from './watched.js';
 

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Cluster } from './cluster.js';
-import { comesTrue } from './waiting.js';
+import { comesTrue } from '../../support/until.js';
 import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, watchOutage } from './watched.js';
 import type { Monitor, Stage } from './watched.js';
 

@@ -10,7 +10,7 @@ import { Cluster } from './cluster.js';
 import { judgeKills } from './kills-judge.js';
 import type { History, Stretch, TopicHistory } from './kills-judge.js';
 import { END, TransactionalCopier, VerifiableConsumer, VerifiableProducer } from './verifiable.js';
-import { comesTrue, waitFor } from './waiting.js';
+import { comesTrue, waitFor } from '../../support/until.js';
 
 export interface KillOptions {
   readonly at: 'brokers' | 'gateways';

@@ -5,6 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { waitFor } from '../../support/until.js';
 import { reservePorts } from '../../support/ports.js';
 import { Cluster } from './cluster.js';
 import { classPathOf, JavaProgram } from './java.js';
@@ -45,7 +46,7 @@ export async function copyTopics(cluster: Cluster, step: (text: string) => void)
     const producer = client.producer();
     let seen: ReadonlySet<string> = new Set();
     for (let at = 0; at < RECORDS; at += BATCH) {
-      if (at === RECORDS * 0.2) await until('a copy of the topic', async () => (await countOf(there)) > 0);
+      if (at === RECORDS * 0.2) await waitFor('a copy of the topic', async () => (await countOf(there)) > 0);
       if (at === RECORDS * 0.4) await nodes[1]?.end('SIGKILL');
       if (at === RECORDS * 0.5) seen = await readHalf(cluster);
       if (at === RECORDS * 0.7) await there.restartServers();
@@ -89,14 +90,6 @@ function propertiesOf(here: string, there: string, port: number): string {
     ),
   ];
   return `${lines.map((line) => (line.includes('=') ? line : `${line} = 3`)).join('\n')}\n`;
-}
-
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + LIMIT_MS;
-  while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`${TOPIC}: ${LIMIT_MS / 1_000} s without ${what}`);
-    await pause(500);
-  }
 }
 
 /** How many records the copy has, with the marks of its transactions. */
@@ -157,7 +150,7 @@ async function judgeGroup(
     const found = await client.admin().listGroupOffsets(GROUP);
     return found.filter(({ topic, offset }) => topic === COPY && offset > 0);
   };
-  await until('offsets of its group in the copy', async () => (await offsets()).length > 0);
+  await waitFor('offsets of its group in the copy', async () => (await offsets()).length > 0);
   return (await offsets()).flatMap(({ partition, offset: next }) => {
     const skipped = copied[partition]?.find(({ offset, value }) => offset < next && !seen.has(value));
     if (skipped === undefined) return [];

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { readAll } from '../../support/nodes.js';
 import { Cluster } from './cluster.js';
 import { toolsAt } from './tools.js';
-import { waitFor } from './waiting.js';
+import { waitFor } from '../../support/until.js';
 
 const TOPIC = 'crates';
 const RECORDS = 300;

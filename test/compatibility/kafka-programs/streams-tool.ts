@@ -1,10 +1,10 @@
 /** kafka-streams-groups.sh, with an application of Kafka Streams whose tasks the coordinator assigns. */
 import path from 'node:path';
+import { comesTrue } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram, runTool } from './java.js';
 
 const APPLICATION = 'described';
-const LIMIT_MS = 60_000;
 
 export async function useStreamsTool(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { client, directory, kafka } = cluster;
@@ -28,7 +28,7 @@ export async function useStreamsTool(cluster: Cluster, step: (text: string) => v
     await producer.close();
     const ofGroup = `--describe --group ${APPLICATION}`;
     const read = new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +3 +0 +3 +0`);
-    await until(async () => read.test((await tool(`${ofGroup} --verbose`)).out));
+    await comesTrue(async () => read.test((await tool(`${ofGroup} --verbose`)).out));
     await run(ofGroup, new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +0`));
     await run('--list', new RegExp(APPLICATION));
     await run('--list --state', new RegExp(`${APPLICATION} +Stable`));
@@ -41,16 +41,11 @@ export async function useStreamsTool(cluster: Cluster, step: (text: string) => v
     await program.end('SIGTERM');
   }
   const isEmpty = new RegExp(`${APPLICATION} +Empty`);
-  await until(async () => isEmpty.test((await tool('--list --state')).out));
+  await comesTrue(async () => isEmpty.test((await tool('--list --state')).out));
   const ofTopic = `--group ${APPLICATION} --input-topic ${APPLICATION}-in`;
   await run(`--reset-offsets ${ofTopic}:0 --to-earliest --execute`, new RegExp(`${APPLICATION}-in +0 +0`));
   await run(`--delete-offsets ${ofTopic}`, /[Ss]uccessful/);
   await run(`--delete --group ${APPLICATION}`, /successful/);
   step('the tool for streams groups has told what it should');
   return problems;
-}
-
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + LIMIT_MS;
-  while (!(await isSo())) if (performance.now() > end) return;
 }

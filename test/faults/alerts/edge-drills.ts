@@ -52,7 +52,7 @@ export const edgeDrills: readonly Drill[] = [
       keepDoing(stage, () => logIn(stage));
     },
     cure: async (stage, page) => {
-      expectText(fs.readFileSync(path.join(stage.directory, 'logs', 'g2.log'), 'utf8'), '"user":"ann"');
+      expectText(fs.readFileSync(path.join(stage.directory, 'logs', 'gateway-2.log'), 'utf8'), '"user":"ann"');
       await page.runWith('right\n', 'barnabas users set USER', { USER: 'ann' });
       await logIn(stage);
     },
@@ -71,7 +71,7 @@ export const edgeDrills: readonly Drill[] = [
       });
     },
     cure: async (stage) => {
-      expectText(fs.readFileSync(path.join(stage.directory, 'logs', 'g2.log'), 'utf8'), 'too many connections');
+      expectText(fs.readFileSync(path.join(stage.directory, 'logs', 'gateway-2.log'), 'utf8'), 'too many connections');
       await stage.restart('g2', { set: { 'max.connections.per.ip': 10_000 } });
     },
   },
@@ -92,7 +92,10 @@ export const edgeDrills: readonly Drill[] = [
       stage.write('visits');
     },
     cure: async (stage) => {
-      expectText(fs.readFileSync(path.join(stage.directory, 'logs', 'b1.log'), 'utf8'), 'Segments could not be moved');
+      expectText(
+        fs.readFileSync(path.join(stage.directory, 'logs', 'broker-1.log'), 'utf8'),
+        'Segments could not be moved',
+      );
       fs.rmSync(remoteDirectory(stage));
       fs.renameSync(`${remoteDirectory(stage)}.away`, remoteDirectory(stage));
     },

@@ -2,8 +2,6 @@
  * The cluster on which alerts are tried: three controllers, three brokers and a gateway, each a process of its own that
  * can be killed and started again, and the command line of an operator. Broker 3 has a small disk.
  */
-import { randomUUID } from 'node:crypto';
-import fs from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,9 +9,11 @@ import { BarnabasClient } from '@barnabas/client';
 import { SmallFileSystems } from '../chaos/full-disks.js';
 import { command } from '../../support/command.js';
 import { NodeProcess } from '../../support/node-process.js';
-import { reservePorts } from '../../support/ports.js';
+import { reservePort } from '../../support/ports.js';
+import { ProcessCluster } from '../../support/process-cluster.js';
+import type { ClusterNode, StartOptions } from '../../support/process-cluster.js';
+import { until } from '../../support/until.js';
 
-const ROLES = { c: 'controller', b: 'broker', g: 'gateway' } as const;
 const FIRST = ['c1', 'c2', 'c3', 'b1', 'b2', 'b3', 'g1'] as const;
 /** g2 is started by drills that treat a gateway badly. */
 const NAMES = [...FIRST, 'g2'] as const;
@@ -33,97 +33,67 @@ const SETTINGS: Readonly<Record<string, string | number>> = {
   'log.segment.bytes': 8_388_608,
 };
 export const SMALL_DISK_BYTES = 600 * 1024 ** 2;
-const GRACE_MS = 10_000;
+const WAIT = { timeoutMs: 300_000, intervalMs: 200 };
 const WRITTEN = 24;
 const WRITE_EVERY_MS = 250;
 
-interface Ports {
-  readonly grpc: number;
-  readonly http: number;
-}
-
-export interface StartOptions {
-  readonly launcher?: readonly string[];
-  readonly set?: Readonly<Record<string, string | number>>;
-}
-
 export class Stage {
-  /** Undefined where file systems cannot be mounted. */
-  readonly disks: SmallFileSystems | undefined;
   readonly client: BarnabasClient;
-  readonly #running = new Map<string, NodeProcess>();
-  readonly #clusterId = randomUUID();
   readonly #writers: (() => void)[] = [];
 
   private constructor(
     readonly directory: string,
-    private readonly ports: ReadonlyMap<string, Ports>,
+    private readonly cluster: ProcessCluster,
+    /** Undefined where file systems cannot be mounted. */
+    readonly disks: SmallFileSystems | undefined,
+    private readonly workerPort: number,
   ) {
     this.client = new BarnabasClient({ bootstrap: this.bootstrap, clientId: 'alerts' });
-    const disks = new SmallFileSystems(SMALL_DISK_BYTES);
-    try {
-      disks.prepare(this.dataDir('b3'));
-      this.disks = disks;
-    } catch {
-      disks.close();
-      this.disks = undefined;
-    }
   }
 
   static async open(directory: string): Promise<Stage> {
-    fs.mkdirSync(path.join(directory, 'logs'), { recursive: true });
-    const names = [...NAMES, WORKER];
-    const ports = await reservePorts(2 * names.length);
-    const byName = names.map((name, at) => [name, { grpc: ports[2 * at] ?? 0, http: ports[2 * at + 1] ?? 0 }] as const);
-    const stage = new Stage(directory, new Map(byName));
+    const disks = smallDisk(path.join(directory, 'broker-3'));
     try {
-      await Promise.all(FIRST.map((name) => stage.start(name)));
+      const cluster = await ProcessCluster.start({
+        shape: { controllers: 3, brokers: 3, gateways: 2 },
+        dataDir: directory,
+        set: SETTINGS,
+        logLevel: 'info',
+        isDirect: true,
+        isDeferred: ({ name }) => name === 'gateway-2',
+      });
+      return new Stage(directory, cluster, disks, await reservePort());
     } catch (error) {
-      await stage.close();
+      disks?.close();
       throw error;
     }
-    return stage;
   }
 
   get bootstrap(): string {
-    return `127.0.0.1:${this.#portsOf('g1').grpc}`;
+    return this.#node('g1').address;
   }
 
   /** Where each process shows its metrics. */
   get targets(): Readonly<Record<string, string>> {
-    return Object.fromEntries([...NAMES, WORKER].map((name) => [name, `127.0.0.1:${this.#portsOf(name).http}`]));
+    const nodes = NAMES.map((name) => [name, `127.0.0.1:${this.#node(name).httpPort}`] as const);
+    return { ...Object.fromEntries(nodes), [WORKER]: `127.0.0.1:${this.workerPort}` };
   }
 
   dataDir(name: NodeName): string {
-    return path.join(this.directory, name);
+    return this.cluster.dataDirOf(this.#node(name));
   }
 
   grpcPort(name: NodeName): number {
-    return this.#portsOf(name).grpc;
+    return this.#node(name).port;
   }
 
   pid(name: NodeName): number {
-    return this.#nodeOf(name).pid;
+    return this.#process(name).pid;
   }
 
-  async start(name: NodeName, { launcher = [], set = {} }: StartOptions = {}): Promise<void> {
-    const { grpc, http } = this.#portsOf(name);
-    const role = ROLES[name.charAt(0) as keyof typeof ROLES];
-    const port = role === 'gateway' ? '--port' : `--${role}-port`;
-    const voters = ['c1', 'c2', 'c3'].map((one) => `${one.charAt(1)}@127.0.0.1:${this.#portsOf(one).grpc}`);
-    const node = new NodeProcess({
-      args: [
-        ...['start', '--role', role, '--node-id', name.charAt(1), '--data-dir', this.dataDir(name)],
-        ...['--cluster-id', this.#clusterId, port, `${grpc}`, '--http-port', `${http}`, '--host', '127.0.0.1'],
-        ...['--set', `controller.quorum.voters=${voters.join()}`],
-        ...Object.entries({ ...SETTINGS, ...set }).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
-        ...['--log-level', 'info', '--grace-ms', `${GRACE_MS}`, '--json', '--stop-with-stdin'],
-      ],
-      logFile: path.join(this.directory, 'logs', `${name}.log`),
-      launcher,
-    });
-    this.#running.set(name, node);
-    await node.ready;
+  async start(name: NodeName, options: StartOptions = {}): Promise<void> {
+    await this.cluster.startNode(this.#node(name), options);
+    await this.#process(name).ready;
   }
 
   /** A Connect worker, which ends with the drill. */
@@ -142,20 +112,20 @@ export class Stage {
   }
 
   async stop(name: NodeName): Promise<void> {
-    await this.#nodeOf(name).stop();
+    await this.#process(name).stop();
   }
 
   async kill(...names: readonly NodeName[]): Promise<void> {
-    await Promise.all(names.map((name) => this.#nodeOf(name).kill()));
+    await Promise.all(names.map((name) => this.#process(name).kill()));
   }
 
   async restart(name: NodeName, options: StartOptions = {}): Promise<void> {
-    await this.#running.get(name)?.stop();
+    await this.#node(name).process?.stop();
     await this.start(name, options);
   }
 
   signal(name: NodeName, signal: NodeJS.Signals): void {
-    this.#nodeOf(name).signal(signal);
+    this.#process(name).signal(signal);
   }
 
   /** The node that leads the controllers. */
@@ -188,12 +158,14 @@ export class Stage {
 
   /** Resolves when each partition of the topic has just these replicas in sync. */
   async inSync(topic: string, brokers: readonly number[]): Promise<void> {
-    for (;;) {
-      const [found] = await this.client.admin().describeTopics([topic]);
-      const sets = found?.partitions.map(({ isr }) => isr.toSorted((a, b) => a - b).join()) ?? [];
-      if (sets.length > 0 && sets.every((set) => set === brokers.join())) return;
-      await sleep(200);
-    }
+    await until(
+      async () => {
+        const [found] = await this.client.admin().describeTopics([topic]);
+        const sets = found?.partitions.map(({ isr }) => isr.toSorted((a, b) => a - b).join()) ?? [];
+        return sets.length > 0 && sets.every((set) => set === brokers.join());
+      },
+      { ...WAIT, what: `in-sync replicas ${brokers.join()} of ${topic}` },
+    );
   }
 
   /** Done once the drill is over. */
@@ -203,8 +175,8 @@ export class Stage {
 
   /** Resolves when the node's metrics were there for longer than the time between two scrapes. */
   async scraped(name: NodeName): Promise<void> {
-    const url = `http://127.0.0.1:${this.#portsOf(name).http}/metrics`;
-    while ((await fetch(url).catch(() => undefined))?.ok !== true) await sleep(100);
+    const url = `http://127.0.0.1:${this.#node(name).httpPort}/metrics`;
+    await until(async () => (await fetch(url)).ok, { ...WAIT, what: url, retryErrors: true });
     await sleep(1_500);
   }
 
@@ -217,29 +189,38 @@ export class Stage {
   async heal(): Promise<void> {
     this.rest();
     this.disks?.makeRoom({ dataDir: this.dataDir('b3'), pid: undefined });
-    for (const node of this.#running.values()) node.signal('SIGCONT');
-    await this.#running.get('g2')?.kill();
-    const ended = [...this.#running].filter(([, node]) => node.hasExited).map(([name]) => name as NodeName);
-    await Promise.all(ended.filter((name) => name !== 'g2').map((name) => this.start(name)));
+    for (const node of this.cluster.nodes) node.process?.signal('SIGCONT');
+    await this.#node('g2').process?.kill();
+    await Promise.all(FIRST.map((name) => this.start(name)));
   }
 
   async close(): Promise<void> {
     this.rest();
     await this.client.close(0);
-    for (const node of this.#running.values()) node.signal('SIGKILL');
-    await Promise.all([...this.#running.values()].map(({ exited }) => exited));
+    await this.cluster.close();
     this.disks?.close();
   }
 
-  #portsOf(name: string): Ports {
-    const ports = this.ports.get(name);
-    if (ports === undefined) throw new Error(`there is no ${name}`);
-    return ports;
+  #node(name: NodeName): ClusterNode {
+    const node = this.cluster.nodes.find(({ role, id }) => `${role.charAt(0)}${id}` === name);
+    if (node === undefined) throw new Error(`The cluster has no node ${name}.`);
+    return node;
   }
 
-  #nodeOf(name: NodeName): NodeProcess {
-    const node = this.#running.get(name);
-    if (node === undefined) throw new Error(`${name} has not been started`);
-    return node;
+  #process(name: NodeName): NodeProcess {
+    const { process } = this.#node(name);
+    if (process === undefined) throw new Error(`Node ${name} has not been started.`);
+    return process;
+  }
+}
+
+function smallDisk(dataDir: string): SmallFileSystems | undefined {
+  const disks = new SmallFileSystems(SMALL_DISK_BYTES);
+  try {
+    disks.prepare(dataDir);
+    return disks;
+  } catch {
+    disks.close();
+    return undefined;
   }
 }

@@ -4,13 +4,13 @@
  */
 import type { Random } from '@barnabas/common';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitFor } from '../../support/until.js';
 import { QUEUE, Worker, sendJobs } from './jobs.js';
 import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './judge.js';
 import type { Cut, Delivery, Job, Position, StatedLag } from './judge.js';
 import { Line } from './line.js';
 import { Member, Producers } from './load.js';
 import { fromPage } from './page.js';
-import { until } from './site.js';
 import type { Site } from './site.js';
 
 const TOPICS = { orders: 3, clicks: 2 };
@@ -77,7 +77,7 @@ export class Drill {
     const producers = this.#producers(west);
     const members = this.#members(west);
     await east.run([...fromPage('mirrors create to-west', this.#names), ...REFRESH]);
-    await until('the mirrors have caught up once', async () => {
+    await waitFor('the mirrors have caught up once', async () => {
       const { lags } = await this.#look(east, 'to-west');
       return lags.length === 5 && lags.every(({ lagMs }) => lagMs >= 0);
     });
@@ -92,7 +92,7 @@ export class Drill {
     // So that there is something to lose.
     line.cut();
     const before = producers.sent.length;
-    await until('records are acknowledged that cannot be mirrored', async () => producers.sent.length > before + 100);
+    await waitFor('records are acknowledged that cannot be mirrored', async () => producers.sent.length > before + 100);
 
     step('the first cluster is lost');
     await west.cluster.killAll();
@@ -130,7 +130,7 @@ export class Drill {
     step('the first cluster runs again, and follows the second');
     await sleep(seconds * 500);
     await west.cluster.startAll();
-    await until('the first cluster answers', async () => (await west.ends(TOPICS).catch(() => [])).length === 5);
+    await waitFor('the first cluster answers', async () => (await west.ends(TOPICS).catch(() => [])).length === 5);
     const old = await west.dump(TOPICS, 'read_uncommitted');
     await this.#refuseEarly(west);
     await west.run([...fromPage('mirrors create to-east', this.#names), ...REFRESH]);
@@ -165,10 +165,10 @@ export class Drill {
     const hard = new Set(jobs.filter(({ isHard }) => isHard).map(({ value }) => value));
     const worker = new Worker(west, (value) => hard.has(value));
     const due = jobs.filter(({ dueMs }) => dueMs === 0).length;
-    await until('each job was tried', async () => worker.deliveries.length >= due);
+    await waitFor('each job was tried', async () => worker.deliveries.length >= due);
     await worker.stop();
     const quietSince = performance.now();
-    await until('the state of the queue is copied', async () => {
+    await waitFor('the state of the queue is copied', async () => {
       const { lags, commitsAsOf } = await this.#look(east, 'to-west');
       const isLevel =
         lags.some(({ topic }) => topic === QUEUE) && lags.every((one) => one.topic !== QUEUE || one.lag === 0);
@@ -180,7 +180,7 @@ export class Drill {
   async #judgeJobs(worker: Worker, jobs: readonly Job[], done: readonly Delivery[]): Promise<void> {
     const isDone = new Set(done.filter((one) => one.isDone).map(({ value }) => value));
     const left = jobs.filter(({ value }) => !isDone.has(value)).length;
-    await until('the second cluster has done the other jobs', async () => worker.deliveries.length >= left);
+    await waitFor('the second cluster has done the other jobs', async () => worker.deliveries.length >= left);
     await worker.stop();
     this.#judge(
       `${isDone.size} jobs were done in the first cluster, and ${left} others in the second, at their time`,
@@ -254,7 +254,7 @@ export class Drill {
       round.map(({ name }) => `${name} goes round in a circle`),
     );
     await west.run(['mirrors', 'create', 'to-itself', '--source', west.bootstrap, ...REFRESH]);
-    await until('a link to its own cluster is refused', async () =>
+    await waitFor('a link to its own cluster is refused', async () =>
       (await this.#look(west, 'to-itself')).problems.some((problem) =>
         problem.includes('leads to this cluster itself'),
       ),
@@ -269,18 +269,18 @@ export class Drill {
     const client = west.client('quiet');
     const consumer = client.consumer({ groupId: 'quiet', autoOffsetReset: 'earliest', enableAutoCommit: false });
     consumer.subscribe(['sensors']);
-    await until('the quiet group reads', async () => (await consumer.poll(200)).length > 0);
+    await waitFor('the quiet group reads', async () => (await consumer.poll(200)).length > 0);
     await consumer.commit();
     const offsetIn = async (site: Site) => (await site.committed('quiet').catch(() => []))[0]?.offset;
     const committed = await offsetIn(west);
-    await until('its commit is copied', async () => (await offsetIn(east)) === committed);
+    await waitFor('its commit is copied', async () => (await offsetIn(east)) === committed);
     await sleep(QUIET_MS);
     const kept = [await offsetIn(west), await offsetIn(east)];
     const isKept = kept.every((offset) => offset === committed);
     this.#judge(`the group is at offset ${committed} in both clusters still`, isKept ? [] : [`quiet: ${kept.join()}`]);
     await consumer.close();
     await client.admin().deleteGroups(['quiet']);
-    await until('a deleted group goes at the mirror', async () => (await offsetIn(east)) === undefined);
+    await waitFor('a deleted group goes at the mirror', async () => (await offsetIn(east)) === undefined);
     await west.letGo(client);
   }
 
@@ -318,7 +318,7 @@ export class Drill {
             !due.some((one) => one.topic === topic && one.partition === partition && one.offset > offset),
         ),
       );
-      await until(`group ${member.groupId} reads to the end`, async () => {
+      await waitFor(`group ${member.groupId} reads to the end`, async () => {
         if (member.fault !== undefined) throw new Error(`group ${member.groupId} has failed: ${String(member.fault)}`);
         return [...last].every(({ value }) => member.reads.some((read) => read.value === value));
       });
@@ -356,7 +356,7 @@ export class Drill {
   /** As the page says: no lag, and commits that are younger than now. */
   async #untilEqual(site: Site, link: string): Promise<void> {
     const beganAt = performance.now();
-    await until(`link ${link} has no lag`, async () => {
+    await waitFor(`link ${link} has no lag`, async () => {
       const { lags, commitsAsOf } = await this.#look(site, link);
       const isLevel = lags.length > 0 && lags.every((one) => one.lag === 0 && one.askedAt - one.lagMs > beganAt);
       return isLevel && commitsAsOf > beganAt;

@@ -1,7 +1,6 @@
 /** One datacenter of the drill: a cluster of real processes, the commands that its operator types, and what its logs hold. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';
-import { setTimeout as sleep } from 'node:timers/promises';
 import path from 'node:path';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { command } from '../../support/command.js';
@@ -146,11 +145,5 @@ export function positionOf(consumer: Consumer, place: Place): number {
     return consumer.position(place);
   } catch {
     return -1;
-  }
-}
-
-export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  for (const deadline = performance.now() + TIMEOUT_MS; !(await holds()); await sleep(POLL_MS)) {
-    if (performance.now() > deadline) throw new Error(`after ${TIMEOUT_MS / 1000} s still not so: ${what}`);
   }
 }

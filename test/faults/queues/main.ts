@@ -18,6 +18,7 @@ const HELP = `npm run suite -- queues [options]
   --workers N           (default 9)
   --languages a,b,c     of the workers, in turn (default typescript,python,go; there is java, too)
   --rate N              records a second (default 300)
+  --delay-seconds N     the shortest delay in the second queue, whose retention is 5 s (default 60)
   --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a good run)
 `;
 
@@ -30,6 +31,7 @@ async function main(): Promise<number> {
       workers: { type: 'string', default: '9' },
       languages: { type: 'string', default: 'typescript,python,go' },
       rate: { type: 'string', default: '300' },
+      'delay-seconds': { type: 'string', default: '60' },
       'data-dir': { type: 'string' },
       help: { type: 'boolean', default: false },
     },
@@ -51,6 +53,7 @@ async function main(): Promise<number> {
       programs,
       dataDir,
       workers: Number(values.workers),
+      delayMs: Number(values['delay-seconds']) * 1_000,
       recordsPerSecond: Number(values.rate),
     });
   });

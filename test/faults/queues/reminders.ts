@@ -1,5 +1,5 @@
 /**
- * A second queue in the same cluster, whose topic keeps records for seconds: each of them waits for minutes, and every third
+ * A second queue in the same cluster, whose topic keeps records for seconds: each of them waits for longer, and every third
  * fails at first. All must come, and none before its time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,8 +10,6 @@ import type { Anomaly } from './judge.js';
 const REMINDERS = 'reminders';
 const RETENTION_MS = 5_000;
 const EVERY_MS = 500;
-/** Retention leaves a record there for ten minutes more: longer than any fault. */
-const [MIN_DELAY_MS, MORE_MS] = [60_000, 60_000];
 const LATE_MS = 60_000;
 
 interface Reminder {
@@ -26,7 +24,11 @@ export class Reminders {
   readonly #early: number[] = [];
   #isSending = true;
 
-  constructor(private readonly client: BarnabasClient) {}
+  /** Each record is delayed by one to two times `delayMs`, which should be well above RETENTION_MS. */
+  constructor(
+    private readonly client: BarnabasClient,
+    private readonly delayMs: number,
+  ) {}
 
   async start(): Promise<void> {
     const configs = { 'min.insync.replicas': '2', 'retention.ms': String(RETENTION_MS) };
@@ -62,7 +64,7 @@ export class Reminders {
   async #send(): Promise<void> {
     const queue = this.client.queue(REMINDERS, QUEUE_OPTIONS);
     for (let number = 0; this.#isSending; number++) {
-      const delayMs = MIN_DELAY_MS + ((number * 7_919) % MORE_MS);
+      const delayMs = this.delayMs + ((number * 7_919) % this.delayMs);
       const reminder: Reminder = { dueMs: Date.now() + delayMs, isSent: false, timesTried: 0, isDone: false };
       this.#all.push(reminder);
       queue.send({ key: `key ${number % 50}`, value: String(number), delayMs }).then(

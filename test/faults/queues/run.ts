@@ -32,6 +32,8 @@ export type QueueFault = (typeof QUEUE_FAULTS)[number];
 export interface RunOptions {
   readonly seed: number;
   readonly faultMs: number;
+  /** The shortest delay of a reminder. */
+  readonly delayMs: number;
   readonly kinds: readonly QueueFault[];
   readonly programs: ReadonlyMap<string, Program>;
   readonly workers: number;
@@ -137,7 +139,7 @@ class Run {
     await first.close();
     await this.#watchCoordinator();
     this.crew.start();
-    const reminders = new Reminders(this.client);
+    const reminders = new Reminders(this.client, this.options.delayMs);
     await reminders.start();
     const sending = this.#send();
     await this.#bringFaults();

@@ -10,6 +10,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
+import { waitFor } from '../../support/until.js';
 import { NodeProcess, program } from '../../support/node-process.js';
 
 const shell = promisify(execFile);
@@ -43,23 +44,10 @@ const BASE = {
   listeners: 'CLIENT://b1:7700',
   'gateway.listeners': 'CLIENT://g1:7600',
 };
-const LOOK_MS = 200;
-const PATIENCE_MS = 300_000;
 
-/** Resolves when it is so. An error means: not yet. */
-export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
-  let last: unknown;
-  for (;;) {
-    try {
-      if (await holds()) return;
-    } catch (error) {
-      last = error;
-    }
-    if (performance.now() > deadline) throw new Error(`waited in vain: ${what}`, { cause: last });
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
-}
+/** An error means "not yet", because nodes are restarting. */
+export const until = (what: string, condition: () => Promise<boolean>): Promise<void> =>
+  waitFor(what, condition, { retryErrors: true });
 
 export class Cluster {
   readonly #processes = new Map<string, NodeProcess>();

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
+import { comesTrue } from '../../support/until.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { Pace } from '../chaos/pace.js';
 import { describe, planFaults } from '../chaos/plan.js';
@@ -51,7 +52,6 @@ const SETTINGS = {
   'group.consumer.session.timeout.ms': SESSION_MS,
   'group.consumer.heartbeat.interval.ms': 2_000,
 };
-const SETTLE_MS = 180_000;
 const SHOWN = 20;
 
 const { values } = parseArgs({
@@ -75,14 +75,6 @@ const problems: string[] = [];
 function problem(text: string): void {
   problems.push(text);
   log(`PROBLEM: ${text}`);
-}
-
-/** False after SETTLE_MS. */
-async function until(isSo: () => Promise<boolean>): Promise<boolean> {
-  for (const endMs = performance.now() + SETTLE_MS; performance.now() < endMs; await sleep(50)) {
-    if (await isSo()) return true;
-  }
-  return false;
 }
 
 async function run(directory: string): Promise<void> {
@@ -147,7 +139,7 @@ async function breakThings(
 }
 
 async function settled(instances: readonly Instance[]): Promise<void> {
-  if (await until(async () => instances.every(({ state }) => state === 'RUNNING'))) return;
+  if (await comesTrue(async () => instances.every(({ state }) => state === 'RUNNING'))) return;
   problem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
 }
 
@@ -159,12 +151,12 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
   const before = await division(client, members);
   // Their state may still be on its way to the instances.
   const restored = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
-  await until(async () => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING'));
+  await comesTrue(async () => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING'));
   for (const instance of instances) {
     const wasMs = performance.now();
     await instance.end('SIGTERM');
     instance.start(true);
-    if (!(await until(async () => instance.state === 'RUNNING' && instance.restored.size > 0))) {
+    if (!(await comesTrue(async () => instance.state === 'RUNNING' && instance.restored.size > 0))) {
       problem(`${instance.name} does not run after a restart`);
     }
     const tookMs = Math.round(performance.now() - wasMs);
@@ -184,7 +176,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
 /** Partitions by instance, once each has its share. */
 async function division(client: BarnabasClient, members: number): Promise<string> {
   let found = '';
-  await until(async () => {
+  await comesTrue(async () => {
     const [group] = await client.admin().describeGroups([APPLICATION]);
     const shares = (group?.members ?? []).map(({ instanceId, assignment }) => {
       const partitions = [...new Set(assignment.map(({ partition }) => partition))].sort();

@@ -39,7 +39,10 @@ module.exports = class extends TestEnvironment {
     this.global[Symbol.for('barnabas.test-scope')] = this.#scope;
   }
 
-  handleTestEvent({ name, test }) {
+  handleTestEvent({ name, test, hook }) {
+    // For a debugger, or a run at idle priority: replaces every timeout, including those that tests set themselves.
+    const timeout = Number(process.env.TEST_TIMEOUT_MS);
+    if (timeout > 0 && (name === 'test_fn_start' || name === 'hook_start')) (hook ?? test).timeout = timeout;
     if (name !== 'test_fn_failure' && name !== 'hook_failure') return;
     const reports = [...this.#scope.reports].map((report) => report()).filter((text) => text !== '');
     if (reports.length > 0) this.global.console.log([`Failed: ${test?.name ?? 'a hook'}`, ...reports].join('\n\n'));

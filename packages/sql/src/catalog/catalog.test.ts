@@ -156,7 +156,7 @@ test('texts of any words are read, or refused', async () => {
       (error: unknown) => expect(error).toBeInstanceOf(BarnabasError),
     );
   }
-  expect(asked).toBeGreaterThan(5);
+  expect(asked).toBeGreaterThan(runs(5, 0));
 });
 
 test('a query over the catalog cannot keep the process busy', async () => {

@@ -1,5 +1,5 @@
 /** Requests that make, change and describe topics and settings. */
-import { waitFor } from '../waiting.js';
+import { waitFor } from '../../../support/until.js';
 import { UNKNOWN_ID } from './asker.js';
 import type { Asker, Request } from './asker.js';
 

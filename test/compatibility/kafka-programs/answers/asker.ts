@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { factsOf, isFlexible, KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
 import type { Given, Requests, Responses } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter, NO_PRODUCER } from '@barnabas/protocol';
-import { waitFor } from '../waiting.js';
+import { waitFor } from '../../../support/until.js';
 
 type Name = keyof typeof KEYS;
 export type Request<N extends Name> = Given<Requests[(typeof KEYS)[N]]>;

@@ -1,5 +1,5 @@
 /** Requests about offsets, and those of a member of the classic protocol that assigns for itself. */
-import { waitFor } from '../waiting.js';
+import { waitFor } from '../../../support/until.js';
 import type { Asker, Request } from './asker.js';
 
 const TOPIC = 'read';

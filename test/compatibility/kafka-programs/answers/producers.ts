@@ -1,5 +1,5 @@
 /** Requests of idempotent and transactional producers, also those that a correct client does not send. */
-import { waitFor } from '../waiting.js';
+import { waitFor } from '../../../support/until.js';
 import { batchOf, toWrite } from './asker.js';
 import type { Asker, Request } from './asker.js';
 

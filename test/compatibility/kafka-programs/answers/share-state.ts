@@ -1,5 +1,5 @@
 /** The requests that Kafka's brokers and mirrors send to a share coordinator. */
-import { waitFor } from '../waiting.js';
+import { waitFor } from '../../../support/until.js';
 import { UNKNOWN_ID } from './asker.js';
 import type { Asker } from './asker.js';
 

@@ -1,0 +1,31 @@
+// Resolves workspaces to their TypeScript sources, so tests never run a stale build. This is a resolver and not a
+// `moduleNameMapper` because Jest caches only a resolver's results across test files.
+const fs = require('node:fs');
+const path = require('node:path');
+
+const root = path.resolve(__dirname, '../../..');
+const FAST_CHECK = path.join(__dirname, 'fast-check.cjs');
+
+const sources = new Map();
+for (const parent of ['packages', 'services']) {
+  for (const name of fs.readdirSync(path.join(root, parent))) {
+    const manifest = path.join(root, parent, name, 'package.json');
+    if (!fs.existsSync(manifest)) continue;
+    for (const [subpath, target] of Object.entries(JSON.parse(fs.readFileSync(manifest, 'utf8')).exports)) {
+      const source = target.replace('./dist/', 'src/').replace(/\.js$/, '.ts');
+      sources.set(`@barnabas/${name}${subpath.slice(1)}`, path.join(root, parent, name, source));
+    }
+  }
+}
+
+module.exports = (request, options) => {
+  if (sources.has(request)) return sources.get(request);
+  if (request === 'fast-check') return FAST_CHECK;
+  if (request === 'fast-check/original') return options.defaultResolver('fast-check', options);
+  // Sources import their siblings as './name.js', as Node requires.
+  if (/^\.\.?\/.*\.js$/.test(request) && !options.basedir.includes('node_modules')) {
+    const source = path.resolve(options.basedir, request.replace(/\.js$/, '.ts'));
+    if (fs.existsSync(source)) return source;
+  }
+  return options.defaultResolver(request, options);
+};
