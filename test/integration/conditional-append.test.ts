@@ -129,7 +129,6 @@ test('no update is lost while leaders change', async () => {
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],
-    config: { 'broker.session.timeout.ms': 1_000 },
   });
   const config = {
     'controller.quorum.voters': `1@${addressOf(controller, 'controller')}`,

@@ -65,7 +65,6 @@ it('is read from the beginning over a change of leaders and a lost disk, and goe
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],
-    config: { 'broker.session.timeout.ms': 1_000 },
   });
   quorum = { 'controller.quorum.voters': `1@${addressOf(controller, 'controller')}` };
   const brokers = new Map([
