@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader } from '@barnabas/protocol';
+import { runs } from '../../../test/support/runs.js';
 import type { KafkaApi } from './api.js';
 import * as requests from './requests.js';
 
@@ -24,7 +25,7 @@ test.each(APIS.map((api) => [api.name, api] as const))('%s', (name, { decode, is
   };
   expect(() => read(whole)).not.toThrow();
   expect(() => read(whole.subarray(0, Math.floor(whole.length / 4)))).toThrow(BarnabasError);
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < runs(300); round++) {
     const damaged = Buffer.from(whole);
     for (let left = 1 + random.below(4); left > 0; left--) {
       damaged[random.below(damaged.length)] = random.below(256);

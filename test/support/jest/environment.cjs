@@ -36,6 +36,8 @@ module.exports = class extends TestEnvironment {
     super(config, context);
     vm.runInContext(`const { ${BUILT_INS.join(', ')} } = globalThis;`, this.context);
     sandboxes.add(this.context);
+    // Jest captures and maps 100 frames for every error, which dominates tests of invalid input.
+    this.global.Error.stackTraceLimit = 20;
     this.global[Symbol.for('barnabas.test-scope')] = this.#scope;
   }
 

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
 import { FakeCluster, onMethod, times } from '@barnabas/client/testing';
 import fc from 'fast-check';
+import { runs } from '../../../../test/support/runs.js';
 import { until } from '../../../../test/support/until.js';
 import { openInput, run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';
@@ -190,9 +191,9 @@ describe('what people bring', () => {
   });
 });
 
-test('ten megabytes through a small buffer: everything arrives, in order', async () => {
+test('several megabytes through a small buffer: everything arrives, in order', async () => {
   const line = Buffer.alloc(99, 'x');
-  const input = Buffer.concat(Array.from({ length: 100_000 }, () => Buffer.concat([line, Buffer.from('\n')])));
+  const input = Buffer.concat(Array.from({ length: runs(100_000, 25_000) }, () => Buffer.concat([line, Buffer.from('\n')])));
   const chunks = Array.from({ length: Math.ceil(input.length / 65_536) }, (_, index) =>
     input.subarray(index * 65_536, (index + 1) * 65_536),
   );

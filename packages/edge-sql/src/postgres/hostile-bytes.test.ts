@@ -1,5 +1,6 @@
 /** What a client may send: whatever it is, it is read, or refused with an error that the client is told. */
 import { SeededRandom } from '@barnabas/common';
+import { runs } from '../../../../test/support/runs.js';
 import { commandOf } from './commands.js';
 import { PostgresError } from './errors.js';
 import { Fields, Frames } from './frames.js';
@@ -25,7 +26,7 @@ test('messages come whole, however they are cut', () => {
   const message = Buffer.from('Q\0\0\0\u000aabcde\0');
   const frames = new Frames();
   const seen: string[] = [];
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < runs(300); round++) {
     const three = Buffer.concat([message, message, message]);
     for (let at = 0; at < three.length; ) {
       const end = at + 1 + random.below(12);
@@ -41,7 +42,7 @@ test('messages come whole, however they are cut', () => {
 
 test('bytes that are no message, and no value, are refused', () => {
   let refused = 0;
-  for (let round = 0; round < 1_000; round++) {
+  for (let round = 0; round < runs(1_000); round++) {
     const given = bytes(60);
     const frames = new Frames();
     frames.add(given);
@@ -55,7 +56,7 @@ test('bytes that are no message, and no value, are refused', () => {
       attempt(() => parameterOf(arrayOid, round % 2 === 0, given, 1));
     }
   }
-  expect(refused).toBeGreaterThan(600);
+  expect(refused).toBeGreaterThan(runs(600, 40));
 });
 
 const WORDS =
@@ -64,7 +65,7 @@ const WORDS =
   );
 
 test('texts of any words are cut into statements, and commands are known', () => {
-  for (let round = 0; round < 5_000; round++) {
+  for (let round = 0; round < runs(5_000); round++) {
     const text = Array.from({ length: random.below(16) }, () => WORDS[random.below(WORDS.length)]).join(' ');
     for (const { text: one, start } of statementsIn(text)) expect(text.startsWith(one, start)).toBe(true);
     commandOf(text);

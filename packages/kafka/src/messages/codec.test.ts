@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter } from '@barnabas/protocol';
+import { runs } from '../../../../test/support/runs.js';
 import { readRequest, readResponse, writeRequest, writeResponse } from './codec.js';
 import { MESSAGES } from './table.js';
 import type { Requests, Responses } from './types.js';
@@ -115,7 +116,7 @@ const MAX_VALUES_OF_BYTE = 40;
 
 test('random bytes end in a message or an error, and cost no more than they are long', () => {
   const random = new SeededRandom(1);
-  for (let round = 0; round < 10_000; round++) {
+  for (let round = 0; round < runs(10_000); round++) {
     const one = RECORDED[random.below(RECORDED.length)];
     if (one === undefined) throw new Error('there are no recorded messages');
     const bytes =

@@ -2,6 +2,7 @@ import { deflateRawSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { compressFrameSync } from 'lz4-napi';
 import { compressSync as snappyBlock } from 'snappy';
+import { runs } from '../../../../test/support/runs.js';
 import { crc32c } from '../crc32c.js';
 import type { ErrorName } from '../error-table.js';
 import { COMPRESSION_TYPES, compress, decompress } from './index.js';
@@ -44,7 +45,7 @@ test.each(COMPRESSION_TYPES)('%s yields exactly the cap, and nothing beyond it',
 });
 
 test.each(COMPRESSED)('a %s bomb is refused before it takes memory', (type) => {
-  const bomb = compress(type, Buffer.alloc(200 * 1024 * 1024));
+  const bomb = compress(type, Buffer.alloc(runs(200, 40) * 1024 * 1024));
   const before = process.memoryUsage();
   expect(() => decompress(type, bomb, 1024 * 1024)).toThrow(named('MESSAGE_TOO_LARGE'));
   const after = process.memoryUsage();

@@ -1,7 +1,8 @@
+import { runs } from '../../../../test/support/runs.js';
 import { fuzz } from './fuzz.js';
 
-test('20,000 damaged batches break no promise', () => {
-  const { outcomes } = fuzz({ inputs: 20_000, seed: 20_261_123 });
+test('damaged batches break no promise', () => {
+  const { outcomes } = fuzz({ inputs: runs(20_000), seed: 20_261_123 });
   // The damage must reach every way of refusing, and leave something to accept.
   for (const outcome of [
     'accepted',
@@ -10,7 +11,7 @@ test('20,000 damaged batches break no promise', () => {
     'MESSAGE_TOO_LARGE',
     'UNSUPPORTED_COMPRESSION_TYPE',
   ] as const) {
-    expect(outcomes.get(outcome)).toBeGreaterThan(100);
+    expect(outcomes.get(outcome)).toBeGreaterThan(runs(100, 0));
   }
 });
 

@@ -1,5 +1,6 @@
 /** The checker against histories known to be good or bad, and against every order of small ones. */
 import { SeededRandom } from '@barnabas/common';
+import { runs } from '../../../../test/support/runs.js';
 import { checkLinearizable } from './checker.js';
 import { registersProblem } from './registers.js';
 import type { RegisterOperation } from './registers.js';
@@ -187,7 +188,7 @@ function byTryingAll(operations: readonly RegisterOperation[], state?: string): 
 test('agrees with trying all orders, on thousands of small histories', () => {
   const random = new SeededRandom(1);
   const verdicts = { good: 0, bad: 0 };
-  for (let run = 0; run < 4000; run++) {
+  for (let run = 0; run < runs(4000); run++) {
     const moments = Array.from({ length: 12 }, (_, at) => at).sort(() => random.below(3) - 1);
     const operations = Array.from({ length: 6 }, (_, n): RegisterOperation => {
       const [one = 0, other = 0] = moments.slice(2 * n, 2 * n + 2);
@@ -202,6 +203,6 @@ test('agrees with trying all orders, on thousands of small histories', () => {
     verdicts[good ? 'good' : 'bad'] += 1;
   }
   // Both kinds, and many of each.
-  expect(verdicts.good).toBeGreaterThan(400);
-  expect(verdicts.bad).toBeGreaterThan(400);
+  expect(verdicts.good).toBeGreaterThan(runs(400, 20));
+  expect(verdicts.bad).toBeGreaterThan(runs(400, 20));
 });

@@ -1,3 +1,4 @@
+import { runs } from '../../../../test/support/runs.js';
 import { ClusterLife } from '../test-kit/cluster-life.js';
 import type { LifeOptions } from '../test-kit/cluster-life.js';
 
@@ -11,7 +12,7 @@ function live(seed: number, options: LifeOptions = {}): ClusterLife {
 
 test('whatever happens to brokers and replicas, the invariants hold and nothing committed is lost', () => {
   const seen = { isr: 0, elr: 0, unclean: 0, reassignments: 0 };
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = 1; seed <= runs(SEEDS); seed++) {
     const { elections, endedReassignments } = live(seed);
     seen.isr += elections.isr;
     seen.elr += elections.elr;
@@ -19,7 +20,7 @@ test('whatever happens to brokers and replicas, the invariants hold and nothing 
     seen.reassignments += endedReassignments;
   }
   // The lives are worth looking at: all of it happens.
-  for (const count of Object.values(seen)) expect(count).toBeGreaterThan(20);
+  for (const count of Object.values(seen)) expect(count).toBeGreaterThan(runs(20, 0));
 });
 
 test.each(['watermark-below-min-isr', 'early-admission'] as const)('%s would be noticed', (plant) => {
