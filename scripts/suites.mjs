@@ -2,7 +2,9 @@
 // An entry is a description and the arguments for `node`. Each program's header documents its options.
 
 const program = (file) => [`test/dist/${file}.js`];
-const jest = (...args) => ['node_modules/jest/bin/jest.js', ...args];
+/** A larger young generation saves garbage collection in programs that allocate many short-lived objects. */
+const YOUNG_HEAP = ['--min-semi-space-size=64', '--max-semi-space-size=64'];
+const jest = (...args) => [...YOUNG_HEAP, 'node_modules/jest/bin/jest.js', ...args];
 
 export const suites = {
   Integration: {
@@ -16,7 +18,7 @@ export const suites = {
     pods: ["the chart's pods as local processes", program('integration/pods/main')],
   },
   Faults: {
-    sim: ['whole clusters in virtual time', ['packages/sim/dist/main.js']],
+    sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/sim/dist/main.js']],
     'injected-bugs': ['the simulator detects each injected bug', jest('scenario.test')],
     crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],

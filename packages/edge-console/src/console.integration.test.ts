@@ -1,6 +1,5 @@
 /** The console of a node whose clients log in with passwords: who gets in, what each sees, how records are read, and what is refused. */
 import { request } from 'node:http';
-import path from 'node:path';
 import { ruleKey } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../test/support/test-node.js';

@@ -1,6 +1,6 @@
 import { openInput } from '../test-kit/captured-terminal.js';
 import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
-import { until } from '../test-kit/until.js';
+import { until } from '../../../../test/support/until.js';
 
 let cli: FakeClusterCli;
 beforeEach(() => {

@@ -193,7 +193,9 @@ describe('what people bring', () => {
 
 test('several megabytes through a small buffer: everything arrives, in order', async () => {
   const line = Buffer.alloc(99, 'x');
-  const input = Buffer.concat(Array.from({ length: runs(100_000, 25_000) }, () => Buffer.concat([line, Buffer.from('\n')])));
+  const input = Buffer.concat(
+    Array.from({ length: runs(100_000, 25_000) }, () => Buffer.concat([line, Buffer.from('\n')])),
+  );
   const chunks = Array.from({ length: Math.ceil(input.length / 65_536) }, (_, index) =>
     input.subarray(index * 65_536, (index + 1) * 65_536),
   );

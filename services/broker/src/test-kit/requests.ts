@@ -3,7 +3,6 @@ import { deferred } from '@barnabas/common';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import type { BarnabasError, ProducerState } from '@barnabas/protocol';
 import type { MessageStream } from '@barnabas/rpc';
-import { until } from '../../../../test/support/until.js';
 
 /** A batch of records with these values, as a producer sends it. */
 export function batchOf(values: readonly (string | Buffer)[], producer?: ProducerState): Buffer {

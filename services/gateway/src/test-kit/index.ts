@@ -6,7 +6,6 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { MakeEdge } from '@barnabas/edge';
 import { createConnector, LocalNetwork, serve } from '@barnabas/rpc';
 import type { Connector, Environment, MessageStream, RunningServer } from '@barnabas/rpc';
-import { until } from '../../../../test/support/until.js';
 import { gatewayConfig } from '../config.js';
 import { createGateway } from '../gateway.js';
 import type { Gateway } from '../gateway.js';
