@@ -1,10 +1,13 @@
 // Matches the test files of every tier, so `npx jest PATH` runs any of them. CONTRIBUTING.md describes the tiers.
 const os = require('node:os');
 
+// The AWS SDK must never look for credentials at an instance metadata address during a test.
+process.env.AWS_EC2_METADATA_DISABLED = 'true';
+
 const SUPPORT = '<rootDir>/test/support/jest';
 const compile = (syntax) => [`${SUPPORT}/transform.cjs`, { syntax }];
 // Packages that are ES modules only.
-const MODULES = 'node_modules/hyparquet';
+const MODULES = 'node_modules/(?:hyparquet|jose/)';
 
 module.exports = {
   testMatch: ['<rootDir>/{packages,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],

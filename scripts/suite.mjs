@@ -5,6 +5,9 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suites } from './suites.mjs';
 
+// The AWS SDK must never look for credentials at an instance metadata address during a test.
+process.env.AWS_EC2_METADATA_DISABLED = 'true';
+
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const [name, ...rest] = process.argv.slice(2);
 // npm removes the first `--`; accept a second one between the name and the options.
