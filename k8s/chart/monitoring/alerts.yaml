@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: "One write in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}."
           runbook: docs/runbooks.md#barnabasdiskslow
+      - alert: BarnabasCleanupStalled
+        expr: sum by (namespace, task) (barnabas_log_cleanup_stalled_partitions) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Log {{ $labels.task }} makes no progress for {{ $value }} replicas, so their disk space is not freed."
+          runbook: docs/runbooks.md#barnabascleanupstalled
       - alert: BarnabasRemoteStoreFailing
         expr: sum by (namespace, call) (rate(barnabas_remote_errors_total[10m])) / sum by (namespace, call) (rate(barnabas_remote_requests_total[10m])) > 0.1
         for: 10m

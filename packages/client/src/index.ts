@@ -84,7 +84,8 @@ export type * from './admin/schema-admin.js';
 export type * from './admin/group-admin-types.js';
 export { paceVerdict, whyBehind } from './admin/why-behind.js';
 export type { GroupPace, GroupVerdict } from './admin/why-behind.js';
-export type { BrokerLogDirs, LogDir, LogDirReplica, ReplicaLogDir } from './admin/log-dirs.js';
+export type { BrokerLogDirs, LogDir, LogDirReplica, ReplicaLogDir, StalledCleanup } from './admin/log-dirs.js';
+export { listStalledCleanups } from './admin/stalled-cleanup.js';
 export type * from './admin/mirror-admin.js';
 export { PartialFailureError } from './admin/partial-failure.js';
 

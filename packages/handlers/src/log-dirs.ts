@@ -17,6 +17,7 @@ export interface LocalLogDirs {
   readonly brokerId: number;
   /** Logs of these topics; of all, if none are named. */
   describe(topics: readonly string[]): Promise<readonly v1.LogDir[]>;
+  cleanup?(): v1.CleanupStatus;
   /** Begins a move, or throws. */
   move(replica: v1.ReplicaLogDir): void;
 }
@@ -32,7 +33,7 @@ export interface LogDirsOptions {
 
 export async function describeLogDirs(
   options: LogDirsOptions,
-  { brokerIds, topics }: v1.DescribeLogDirsRequest,
+  { brokerIds, topics, cleanupOnly }: v1.DescribeLogDirsRequest,
   context: CallContext,
 ): Promise<v1.DescribeLogDirsResponse> {
   const { source, logDirs } = options;
@@ -41,10 +42,11 @@ export async function describeLogDirs(
   const one = async (brokerId: number): Promise<v1.BrokerLogDirs> => {
     try {
       if (brokerId === logDirs?.brokerId) {
+        if (cleanupOnly === true) return { brokerId, logDirs: [], cleanup: logDirs.cleanup?.(), error: undefined };
         return { brokerId, logDirs: [...(await logDirs.describe(topics))], error: undefined };
       }
       const { brokers } = await ask(options, brokerId, context, (client, call) =>
-        client.describeLogDirs({ brokerIds: [brokerId], topics }, call),
+        client.describeLogDirs({ brokerIds: [brokerId], topics, cleanupOnly }, call),
       );
       return brokers.find((answer) => answer.brokerId === brokerId) ?? unanswered(brokerId);
     } catch (error) {

@@ -231,6 +231,7 @@ class Broker implements Role {
           brokerId: nodeId,
           source,
           logs: () => this.#node?.logs,
+          stalls: () => this.#node?.cleanup.stalls() ?? [],
           isCordoned: (directory) => this.#configs.isCordoned(directory),
         }),
         links,

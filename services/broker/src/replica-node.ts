@@ -19,6 +19,7 @@ import type { internal } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ObjectStore } from '@barnabas/store';
+import { LogCleanup } from './cleanup/log-cleanup.js';
 import { logDirectories } from './config.js';
 import type { BrokerConfig } from './config.js';
 import { ProducerIds } from './handlers/init-producer-id.js';
@@ -59,10 +60,7 @@ import type { BrokerMetrics } from './runtime/metrics.js';
 import type { TenantMeter } from './runtime/tenant-meter.js';
 import { ReplicaDriver } from './runtime/replica-driver.js';
 import type { ReplicaPartition } from './runtime/replica-driver.js';
-import { LogCleaner } from './runtime/log-cleaner.js';
-import { Retention } from './runtime/retention.js';
 import { putStrayLogsAside } from './runtime/stray-logs.js';
-import { Tiering } from './runtime/tiering.js';
 import type { TopicConfigs } from './runtime/topic-configs.js';
 import { makeShares } from './share/make-shares.js';
 import type { Shares } from './share/make-shares.js';
@@ -160,15 +158,14 @@ export class ReplicaNode {
   readonly gate: TransactionGate | undefined;
   /** Topics that follow those of other clusters. */
   readonly mirrors: Mirrors | undefined;
+  /** Retention, compaction and tiering. */
+  readonly cleanup: LogCleanup;
   readonly #openTransactions: OpenTransactions | undefined;
   readonly #lookup: LeaderLookup;
   readonly #replicaLog: ReplicaLog;
   readonly #followerSide: FollowerSide;
   readonly #proposals: IsrProposals;
   readonly #offlineReports: OfflineReports;
-  readonly #retention: Retention;
-  readonly #cleaner: LogCleaner;
-  readonly #tiering: Tiering | undefined;
   readonly #sampler: HistorySampler | undefined;
 
   private constructor(
@@ -199,20 +196,8 @@ export class ReplicaNode {
     this.leaderSide = this.#makeLeaderSide();
     this.#followerSide = this.#makeFollowerSide();
     publisher.attach(this.driver, follower.image, () => this.#followerSide.reconsider());
-    const intervalMs = config['log.retention.check.interval.ms'];
-    this.#retention = new Retention({ driver: this.driver, logs, intervalMs, clock, timers, logger, onFault });
-    this.#cleaner = new LogCleaner({
-      driver: this.driver,
-      logs,
-      clock,
-      timers,
-      logger,
-      onFault,
-      backoffMs: config['log.cleaner.backoff.ms'],
-      maxBytesPerSecond: config['log.cleaner.io.max.bytes.per.second'],
-      maxMapBytes: config['log.cleaner.dedupe.buffer.size'],
-    });
-    this.#tiering = remote && this.#makeTiering(remote);
+    const cleanup = { config, configs, logs, remote, clock, timers, logger, onFault };
+    this.cleanup = new LogCleanup({ ...cleanup, driver: this.driver, metrics: environment.metrics });
     this.#lookup = new LeaderLookup(this.driver, () => follower.image);
     const { router } = options;
     const ways = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };
@@ -249,9 +234,7 @@ export class ReplicaNode {
     const keepMs = config['barnabas.log.stray.delete.delay.ms'];
     await putStrayLogsAside(this.logs, follower.image, config['node.id'], keepMs, environment.logger);
     this.driver.startReplication(this.#followerSide);
-    this.#retention.start();
-    this.#tiering?.start();
-    if (config['log.cleaner.enable']) this.#cleaner.start();
+    this.cleanup.start();
     this.groups.begin();
     this.transactions?.coordinator.begin();
     this.#openTransactions?.start();
@@ -266,7 +249,7 @@ export class ReplicaNode {
     this.transactions?.coordinator.metadataChanged(changes);
     this.shares?.coordinator.metadataChanged(changes);
     this.#replicaLog.metadataChanged();
-    this.#tiering?.metadataChanged(changes);
+    this.cleanup.metadataChanged(changes);
     this.mirrors?.metadataChanged(changes);
   }
 
@@ -290,8 +273,7 @@ export class ReplicaNode {
     this.#stopCoordinators();
     this.shares?.close();
     this.#sampler?.stop();
-    this.#tiering?.stop();
-    await Promise.all([this.#retention.stop(), this.#cleaner.stop()]);
+    await this.cleanup.stop();
     this.leaderSide.stop();
     this.#followerSide.stop();
     this.#proposals.stop();
@@ -357,25 +339,6 @@ export class ReplicaNode {
       clock,
       timers,
       onFault,
-    });
-  }
-
-  #makeTiering(remote: RemoteStore): Tiering {
-    const { config, configs, environment, onFault } = this.options;
-    const { clock, timers, logger, metrics } = environment;
-    return new Tiering({
-      remote,
-      configs,
-      clock,
-      timers,
-      logger,
-      metrics,
-      onFault,
-      driver: this.driver,
-      logs: this.logs,
-      nodeId: config['node.id'],
-      intervalMs: config['remote.log.manager.task.interval.ms'],
-      maxBytesPerSecond: config['remote.log.manager.copy.max.bytes.per.second'],
     });
   }
 

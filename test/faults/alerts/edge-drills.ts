@@ -76,7 +76,7 @@ export const edgeDrills: readonly Drill[] = [
     },
   },
   {
-    alerts: ['BarnabasRemoteStoreFailing'],
+    alerts: ['BarnabasRemoteStoreFailing', 'BarnabasCleanupStalled'],
     fault: 'the remote store is away',
     breakIt: async (stage) => {
       fs.mkdirSync(remoteDirectory(stage));
@@ -91,7 +91,8 @@ export const edgeDrills: readonly Drill[] = [
       fs.writeFileSync(remoteDirectory(stage), 'no folder');
       stage.write('visits');
     },
-    cure: async (stage) => {
+    cure: async (stage, page) => {
+      expectText(await page.run('barnabas cluster health', {}, true), 'tiering is stalled');
       expectText(
         fs.readFileSync(path.join(stage.directory, 'logs', 'broker-1.log'), 'utf8'),
         'Segments could not be moved',

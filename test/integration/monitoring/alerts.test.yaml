@@ -176,6 +176,14 @@ tests:
         exp_samples: [{ labels: '{alertname="BarnabasControllersUnsteady"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'barnabas_log_cleanup_stalled_partitions{namespace="n",task="compaction"}', values: '0x5 2x20' }
+      - { series: 'barnabas_log_cleanup_stalled_partitions{namespace="n",task="retention"}', values: '0x25' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasCleanupStalled",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BarnabasCleanupStalled"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'barnabas_remote_errors_total{namespace="n",call="copy"}', values: '0+1x40' }
       - { series: 'barnabas_remote_requests_total{namespace="n",call="copy"}', values: '0+2x40' }
     promql_expr_test:

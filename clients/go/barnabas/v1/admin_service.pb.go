@@ -5293,7 +5293,9 @@ type DescribeLogDirsRequest struct {
 	// Of these brokers; empty means all.
 	BrokerIds []int32 `protobuf:"varint,1,rep,packed,name=broker_ids,json=brokerIds,proto3" json:"broker_ids,omitempty"`
 	// Logs of these topics alone; empty means all.
-	Topics        []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Return `cleanup` instead of `log_dirs`, which does not read the disk. `topics` is ignored. Default: false.
+	CleanupOnly   *bool `protobuf:"varint,3,opt,name=cleanup_only,json=cleanupOnly,proto3,oneof" json:"cleanup_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5340,6 +5342,13 @@ func (x *DescribeLogDirsRequest) GetTopics() []string {
 		return x.Topics
 	}
 	return nil
+}
+
+func (x *DescribeLogDirsRequest) GetCleanupOnly() bool {
+	if x != nil && x.CleanupOnly != nil {
+		return *x.CleanupOnly
+	}
+	return false
 }
 
 // What is in log directories.
@@ -5396,7 +5405,9 @@ type BrokerLogDirs struct {
 	// In the order of log.dirs.
 	LogDirs []*LogDir `protobuf:"bytes,2,rep,name=log_dirs,json=logDirs,proto3" json:"log_dirs,omitempty"`
 	// Why it has not answered; absent on success.
-	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The state of its background work; present only with `cleanup_only`.
+	Cleanup       *CleanupStatus `protobuf:"bytes,4,opt,name=cleanup,proto3,oneof" json:"cleanup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5452,6 +5463,141 @@ func (x *BrokerLogDirs) GetError() *Error {
 	return nil
 }
 
+func (x *BrokerLogDirs) GetCleanup() *CleanupStatus {
+	if x != nil {
+		return x.Cleanup
+	}
+	return nil
+}
+
+// The state of a broker's retention, compaction and tiering.
+type CleanupStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if every task makes progress.
+	Stalled       []*StalledCleanup `protobuf:"bytes,1,rep,name=stalled,proto3" json:"stalled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CleanupStatus) Reset() {
+	*x = CleanupStatus{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CleanupStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CleanupStatus) ProtoMessage() {}
+
+func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CleanupStatus.ProtoReflect.Descriptor instead.
+func (*CleanupStatus) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *CleanupStatus) GetStalled() []*StalledCleanup {
+	if x != nil {
+		return x.Stalled
+	}
+	return nil
+}
+
+// A replica for which a background task makes no progress.
+type StalledCleanup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "retention", "compaction" or "tiering".
+	Task string `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	// Topic name.
+	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// From 0.
+	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Milliseconds without progress, counted at most from the start of the broker.
+	StalledMs int64 `protobuf:"varint,4,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
+	// The last error, or what the task is waiting for.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StalledCleanup) Reset() {
+	*x = StalledCleanup{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StalledCleanup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StalledCleanup) ProtoMessage() {}
+
+func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StalledCleanup.ProtoReflect.Descriptor instead.
+func (*StalledCleanup) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *StalledCleanup) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *StalledCleanup) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *StalledCleanup) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *StalledCleanup) GetStalledMs() int64 {
+	if x != nil {
+		return x.StalledMs
+	}
+	return 0
+}
+
+func (x *StalledCleanup) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // A log directory.
 type LogDir struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5471,7 +5617,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5483,7 +5629,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5496,7 +5642,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LogDir) GetPath() string {
@@ -5551,7 +5697,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5709,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5576,7 +5722,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -5618,7 +5764,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5630,7 +5776,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5643,7 +5789,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -5670,7 +5816,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5682,7 +5828,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5695,7 +5841,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -5737,7 +5883,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5749,7 +5895,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5762,7 +5908,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -5785,7 +5931,7 @@ type AlterReplicaLogDirsResult struct {
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5797,7 +5943,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5810,7 +5956,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -6190,17 +6336,31 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\ventity_type\x18\x01 \x01(\tR\n" +
 	"entityType\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01B\a\n" +
-	"\x05_name\"O\n" +
+	"\x05_name\"\x88\x01\n" +
 	"\x16DescribeLogDirsRequest\x12\x1d\n" +
 	"\n" +
 	"broker_ids\x18\x01 \x03(\x05R\tbrokerIds\x12\x16\n" +
-	"\x06topics\x18\x02 \x03(\tR\x06topics\"O\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\x12&\n" +
+	"\fcleanup_only\x18\x03 \x01(\bH\x00R\vcleanupOnly\x88\x01\x01B\x0f\n" +
+	"\r_cleanup_only\"O\n" +
 	"\x17DescribeLogDirsResponse\x124\n" +
-	"\abrokers\x18\x01 \x03(\v2\x1a.barnabas.v1.BrokerLogDirsR\abrokers\"\x86\x01\n" +
+	"\abrokers\x18\x01 \x03(\v2\x1a.barnabas.v1.BrokerLogDirsR\abrokers\"\xcd\x01\n" +
 	"\rBrokerLogDirs\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12.\n" +
 	"\blog_dirs\x18\x02 \x03(\v2\x13.barnabas.v1.LogDirR\alogDirs\x12(\n" +
-	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xe4\x01\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x129\n" +
+	"\acleanup\x18\x04 \x01(\v2\x1a.barnabas.v1.CleanupStatusH\x00R\acleanup\x88\x01\x01B\n" +
+	"\n" +
+	"\b_cleanup\"F\n" +
+	"\rCleanupStatus\x125\n" +
+	"\astalled\x18\x01 \x03(\v2\x1b.barnabas.v1.StalledCleanupR\astalled\"\x8f\x01\n" +
+	"\x0eStalledCleanup\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x1d\n" +
+	"\n" +
+	"stalled_ms\x18\x04 \x01(\x03R\tstalledMs\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe4\x01\n" +
 	"\x06LogDir\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x03H\x00R\n" +
@@ -6309,7 +6469,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -6397,39 +6557,41 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*DescribeLogDirsRequest)(nil),              // 83: barnabas.v1.DescribeLogDirsRequest
 	(*DescribeLogDirsResponse)(nil),             // 84: barnabas.v1.DescribeLogDirsResponse
 	(*BrokerLogDirs)(nil),                       // 85: barnabas.v1.BrokerLogDirs
-	(*LogDir)(nil),                              // 86: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 87: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 88: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 89: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 90: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 91: barnabas.v1.AlterReplicaLogDirsResult
-	nil,                                         // 92: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 93: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 94: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 95: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 96: barnabas.v1.Error
+	(*CleanupStatus)(nil),                       // 86: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 87: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 88: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 89: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 90: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 91: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 92: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 93: barnabas.v1.AlterReplicaLogDirsResult
+	nil,                                         // 94: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 95: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 96: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 97: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 98: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	7,  // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	9,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	92, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	94, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	8,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	11, // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	96, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	98, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	14, // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	93, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	95, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	17, // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	96, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	98, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	19, // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	9,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	21, // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	96, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	98, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,  // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	22, // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	25, // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	22, // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	26, // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	96, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	98, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,  // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	27, // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	28, // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -6440,23 +6602,23 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,  // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	33, // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	22, // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	96, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	98, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	35, // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	37, // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	96, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	98, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	38, // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	41, // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,  // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	38, // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	44, // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	96, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	98, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	38, // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	47, // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	49, // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	96, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	98, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	48, // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	96, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	96, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	98, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	98, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	37, // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	56, // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	56, // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
@@ -6464,10 +6626,10 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	67, // 51: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
 	4,  // 52: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
 	71, // 53: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	96, // 54: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	98, // 54: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
 	74, // 55: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
 	75, // 56: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	94, // 57: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	96, // 57: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
 	8,  // 58: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
 	5,  // 59: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
 	76, // 60: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
@@ -6475,66 +6637,68 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	79, // 62: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
 	81, // 63: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
 	82, // 64: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	95, // 65: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	97, // 65: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
 	85, // 66: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	86, // 67: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	96, // 68: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	87, // 69: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	89, // 70: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	91, // 71: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	89, // 72: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	96, // 73: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	6,  // 74: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	15, // 75: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	18, // 76: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	23, // 77: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	29, // 78: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	78, // 79: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	12, // 80: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	34, // 81: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	39, // 82: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	42, // 83: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	45, // 84: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	50, // 85: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	52, // 86: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	54, // 87: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	57, // 88: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	59, // 89: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	61, // 90: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	63, // 91: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	66, // 92: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	69, // 93: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	72, // 94: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	83, // 95: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	88, // 96: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	10, // 97: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	16, // 98: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	20, // 99: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	24, // 100: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	32, // 101: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	80, // 102: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	13, // 103: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	36, // 104: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	40, // 105: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	43, // 106: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	46, // 107: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	51, // 108: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	53, // 109: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	55, // 110: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	58, // 111: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	60, // 112: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	62, // 113: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	64, // 114: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	68, // 115: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	70, // 116: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	73, // 117: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	84, // 118: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	90, // 119: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	97, // [97:120] is the sub-list for method output_type
-	74, // [74:97] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	88, // 67: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	98, // 68: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	86, // 69: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	87, // 70: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	89, // 71: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	91, // 72: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	93, // 73: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	91, // 74: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	98, // 75: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	6,  // 76: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	15, // 77: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	18, // 78: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	23, // 79: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	29, // 80: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	78, // 81: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	12, // 82: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	34, // 83: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	39, // 84: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	42, // 85: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	45, // 86: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	50, // 87: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	52, // 88: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	54, // 89: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	57, // 90: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	59, // 91: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	61, // 92: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	63, // 93: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	66, // 94: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	69, // 95: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	72, // 96: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	83, // 97: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	90, // 98: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	10, // 99: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	16, // 100: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	20, // 101: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	24, // 102: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	32, // 103: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	80, // 104: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	13, // 105: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	36, // 106: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	40, // 107: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	43, // 108: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	46, // 109: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	51, // 110: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	53, // 111: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	55, // 112: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	58, // 113: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	60, // 114: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	62, // 115: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	64, // 116: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	68, // 117: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	70, // 118: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	73, // 119: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	84, // 120: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	92, // 121: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	99, // [99:122] is the sub-list for method output_type
+	76, // [76:99] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -6556,14 +6720,16 @@ func file_barnabas_v1_admin_service_proto_init() {
 		(*ClientQuotaFilter_Default)(nil),
 	}
 	file_barnabas_v1_admin_service_proto_msgTypes[76].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[79].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[82].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   90,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -88,6 +88,7 @@ barnabas_groups_stable gauge Groups coordinated here that are Stable (consumer-g
 barnabas_isr_expands_total counter In-sync sets that won a replica (IsrExpandsPerSec).
 barnabas_isr_shrinks_total counter In-sync sets that lost a replica (IsrShrinksPerSec).
 barnabas_leader_partitions gauge Partitions that this broker leads (LeaderCount).
+barnabas_log_cleanup_stalled_partitions{task} gauge Replicas for which retention, compaction or tiering makes no progress (uncleanable-partitions-count).
 barnabas_log_end_offset{topic,partition} gauge End of the log of a partition, of the 1000 largest here (LogEndOffset).
 barnabas_log_offline_partitions gauge Partition logs that are offline.
 barnabas_log_open_databases gauge Partition databases open at the moment.
@@ -129,7 +130,9 @@ barnabas_share_consumers gauge Consumers of those groups.
 barnabas_share_groups gauge Share groups coordinated here.
 barnabas_share_partitions_loading gauge Partitions of __share_group_state that are being loaded.
 barnabas_share_records_acknowledged_total{type} counter Records that consumers of share groups have acknowledged, by type.
+barnabas_share_records_dead_lettered_total{cause} counter Records that share groups gave up for their dead letter topics, by cause: delivery_limit, rejected or expired.
 barnabas_share_records_delivered_total counter Records given to consumers of share groups, each delivery counted.
+barnabas_share_records_dropped_total{cause} counter Records that share groups without a dead letter topic gave up, by cause: delivery_limit, rejected or expired.
 barnabas_subscribe_failed_streams_total{error} counter Subscribe streams that ended with an error, by error.
 barnabas_subscribe_pushed_bytes_total{topic} counter Bytes of keys, values and headers pushed to members.
 barnabas_subscribe_pushed_records_total{topic} counter Records pushed to members.

@@ -1,5 +1,5 @@
 /** Asks a cluster for what judge.ts judges. What cannot be asked is itself a fact. */
-import { listOfflinePartitions } from '@barnabas/client';
+import { listOfflinePartitions, listStalledCleanups } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { minIsrOf } from '../topics/replication-state.js';
 import type { ClusterFacts } from './judge.js';
@@ -14,11 +14,13 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
     admin.listTopics({ ...options, internal: true }),
     admin.describeQuorum(options).catch((error: unknown) => (error instanceof Error ? error.message : String(error))),
   ]);
-  const [minIsr, offline] = await Promise.all([
+  const brokers = cluster.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id);
+  const [minIsr, offline, stalled] = await Promise.all([
     minIsrOf(admin, topics, options).catch(() => new Map<string, number>()),
     listOfflinePartitions(admin, options).catch(() => []),
+    brokers.length === 0 ? [] : listStalledCleanups(admin, { ...options, brokers }).catch(() => []),
   ]);
   const answer =
     typeof quorum === 'string' ? { quorum: undefined, quorumError: quorum } : { quorum, quorumError: undefined };
-  return { clusterId: cluster.clusterId, brokers: cluster.brokers, topics, minIsr, offline, ...answer };
+  return { clusterId: cluster.clusterId, brokers: cluster.brokers, topics, minIsr, offline, stalled, ...answer };
 }

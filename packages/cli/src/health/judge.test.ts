@@ -90,3 +90,12 @@ test('replicas that are all on one machine are named, where there is another', (
   ]);
   expect(judge(facts({ topics, brokers: on(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });
+
+test('stalled background work is one finding for each task, with the reason of the longest stall', () => {
+  const stall = { task: 'tiering', topic: 't', partition: 0, brokerId: 1, stalledMs: 5, reason: 'timeout' };
+  const stalled = [stall, { ...stall, brokerId: 2, stalledMs: 9, reason: 'denied' }, { ...stall, task: 'compaction' }];
+  expect(judge(facts({ stalled }))).toMatchObject([
+    { check: 'tiering-stalled', items: ['t-0 on broker 2', 't-0 on broker 1'], advice: 't-0 on broker 2: denied' },
+    { check: 'compaction-stalled', severity: 'warning' },
+  ]);
+});

@@ -5,6 +5,7 @@ import type {
   OfflinePartition,
   PartitionDescription,
   QuorumDescription,
+  StalledCleanup,
   TopicDescription,
 } from '@barnabas/client';
 import { count } from '../text/quantities.js';
@@ -33,6 +34,8 @@ export interface ClusterFacts {
   readonly minIsr: ReadonlyMap<string, number>;
   /** What leaders say of themselves; absent if they could not be asked. */
   readonly offline?: readonly OfflinePartition[];
+  /** Background work without progress; absent if the brokers could not be asked. */
+  readonly stalled?: readonly (StalledCleanup & { readonly brokerId: number })[];
 }
 
 /** A controller that has not been heard of for so long counts as down. */
@@ -88,6 +91,7 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
         advice: 'wait while they catch up, or start their brokers: see "barnabas topics describe --under-replicated"',
       },
     ),
+    ...stallFindings(facts),
     ...about(named(sharesMachine(brokers)), 'partition', {
       check: 'one-machine',
       severity: 'warning',
@@ -132,6 +136,19 @@ function sharesMachine(brokers: readonly BrokerDescription[]): (partition: Parti
     const used = replicas.map((id) => machines.get(id) ?? `broker ${id}`);
     return hasOthers && used.length > 1 && used.every((machine) => machine === used[0]);
   };
+}
+
+function stallFindings({ stalled = [] }: ClusterFacts): readonly Finding[] {
+  return [...new Set(stalled.map(({ task }) => task))].flatMap((task) => {
+    const replicas = stalled.filter((one) => one.task === task).sort((a, b) => b.stalledMs - a.stalledMs);
+    const names = replicas.map(({ topic, partition, brokerId }) => `${topic}-${partition} on broker ${brokerId}`);
+    return about(names, 'replica', {
+      check: `${task}-stalled`,
+      severity: 'warning',
+      text: `where ${task} is stalled, so disk space is not freed`,
+      advice: `${names[0] ?? ''}: ${replicas[0]?.reason ?? ''}`,
+    });
+  });
 }
 
 function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding[] {

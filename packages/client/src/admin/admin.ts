@@ -368,9 +368,15 @@ export class Admin {
    * cannot be asked: it says so of itself.
    */
   async describeLogDirs(
-    options: AdminCallOptions & { readonly brokers?: readonly number[]; readonly topics?: readonly string[] } = {},
+    options: AdminCallOptions & {
+      readonly brokers?: readonly number[];
+      readonly topics?: readonly string[];
+      /** Return the state of retention, compaction and tiering instead of the directories. */
+      readonly cleanupOnly?: boolean;
+    } = {},
   ): Promise<readonly BrokerLogDirs[]> {
-    const request = { brokerIds: [...(options.brokers ?? [])], topics: [...(options.topics ?? [])] };
+    const { cleanupOnly } = options;
+    const request = { brokerIds: [...(options.brokers ?? [])], topics: [...(options.topics ?? [])], cleanupOnly };
     const { brokers } = await this.#admin((stub, call) => stub.describeLogDirs(request, call), options);
     return brokers.map(fromWireLogDirs);
   }

@@ -8,6 +8,19 @@ export interface BrokerLogDirs {
   readonly logDirs: readonly LogDir[];
   /** Why the broker has not answered; undefined if it has. */
   readonly error: BarnabasError | undefined;
+  /** Only with the option `cleanupOnly`. */
+  readonly cleanup?: { readonly stalled: readonly StalledCleanup[] } | undefined;
+}
+
+/** A replica for which a background task makes no progress. */
+export interface StalledCleanup {
+  /** `retention`, `compaction` or `tiering`. */
+  readonly task: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly stalledMs: number;
+  /** The last error, or what the task is waiting for. */
+  readonly reason: string;
 }
 
 export interface LogDir {

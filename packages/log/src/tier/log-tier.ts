@@ -188,8 +188,8 @@ export class StoredLogTier implements LogTier {
     if (this.#clearedTo < this.local) await inTurn(() => this.#clear());
     if (wanted() <= this.localStartOffset) return this.#dropped([]);
     const remote = this.#mustHaveRemote();
-    let known = await this.#known(remote);
-    if (this.#coveredTo(known) < wanted()) known = await this.#refreshed(remote);
+    // Not from the cache: another broker may have added objects, or deleted them.
+    const known = await this.#refreshed(remote);
     return inTurn(async () => {
       const covered = this.#coveredTo(known);
       const end = Math.min(wanted(), covered);

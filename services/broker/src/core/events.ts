@@ -5,7 +5,7 @@
  *
  * `now` is monotonic milliseconds.
  */
-import type { EpochEndOffset } from '@barnabas/log';
+import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { AssignmentChange, LogCut, LostOffsets } from './assignment.js';
 import type { Follow, FollowPosition, FollowSink, LeaderMark } from './follow.js';
@@ -250,7 +250,12 @@ export type ReplicaEffect<Token> =
   /** Bring the log to this end; answer with `opened` or `logFailed`. */
   | { readonly type: 'truncateLog'; readonly partition: Partition<Token>; readonly to: number }
   /** Empty the log, which then begins at `at`; answer with `opened` or `logFailed`. */
-  | { readonly type: 'restartLog'; readonly partition: Partition<Token>; readonly at: number }
+  | {
+      readonly type: 'restartLog';
+      readonly partition: Partition<Token>;
+      readonly at: number;
+      readonly source?: CopySource;
+    }
   /** Append a leader's batches now; `replicated`, `followEnded` or `logFailed` goes in before any other event. */
   | {
       readonly type: 'replicate';

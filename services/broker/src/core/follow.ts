@@ -4,7 +4,7 @@
  *
  * Protocol: docs/protocols/replication.md, section 3, "Where logs part".
  */
-import type { EpochEndOffset } from '@barnabas/log';
+import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 
 /** What a follower says of itself when it asks a leader to go on from its log end. */
@@ -20,6 +20,10 @@ export interface Follow {
   readonly lastEpoch: number;
   readonly logStartOffset: number;
   readonly logEndOffset: number;
+  /** Of the follower's log; undefined in older releases. */
+  readonly tombstonesExpiredTo?: number | undefined;
+  /** The follower can read the partition from tiered storage. */
+  readonly hasRemoteStorage?: boolean | undefined;
 }
 
 /** The leader's answer. */
@@ -28,8 +32,8 @@ export type FollowPosition =
   | { readonly kind: 'agreed' }
   /** The largest epoch of the leader's log that is not above the follower's last, and where it ends. */
   | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: number }
-  /** The follower's log has nothing in common with the leader's: the follower empties it, and begins at this offset. */
-  | { readonly kind: 'restart'; readonly offset: number };
+  /** The follower's log cannot be continued: the follower empties it, and begins at this offset. */
+  | { readonly kind: 'restart'; readonly offset: number; readonly source?: CopySource };
 
 /** How far a leader is. */
 export interface LeaderMark {
@@ -51,7 +55,7 @@ export interface FollowSink {
 /** What a follower does to its log before it asks again. */
 export type Reshape =
   | { readonly kind: 'truncate'; readonly to: number }
-  | { readonly kind: 'restart'; readonly at: number };
+  | { readonly kind: 'restart'; readonly at: number; readonly source?: CopySource };
 
 interface LogBounds {
   readonly logStartOffset: number;
@@ -78,7 +82,10 @@ export function reshapeFor(
   found: EpochEndOffset | undefined,
   leaderLogStart: number,
 ): Reshape {
-  if (position.kind === 'restart') return { kind: 'restart', at: position.offset };
+  if (position.kind === 'restart') {
+    const { offset, source } = position;
+    return { kind: 'restart', at: offset, ...(source && { source }) };
+  }
   // Every batch here is of an epoch that the leader's log does not have. What was below our log start was
   // committed, so the leader has it or has deleted it, too: this log is emptied, and keeps its log start.
   // Otherwise, with a deletion of records that reached this replica and not the one that leads now:

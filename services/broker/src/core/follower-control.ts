@@ -88,7 +88,13 @@ export class FollowerControl<Token> {
     partition.opening();
     this.options.emit({ type: 'unavailable', partition, error: refusals.replicaTruncates(partition) });
     if (reshape.kind === 'truncate') this.options.emit({ type: 'truncateLog', partition, to: reshape.to });
-    else this.options.emit({ type: 'restartLog', partition, at: reshape.at });
+    else
+      this.options.emit({
+        type: 'restartLog',
+        partition,
+        at: reshape.at,
+        ...(reshape.source && { source: reshape.source }),
+      });
   }
 
   batches({ partition, handle, batches, mark }: EventOf<Token, 'batches'>): void {

@@ -3,17 +3,19 @@ import type { LogManager } from '@barnabas/log';
 import type { MetadataSource } from '@barnabas/metadata';
 import type { LocalLogDirs } from '@barnabas/handlers';
 import { BarnabasError } from '@barnabas/protocol';
+import type { Stall } from '../cleanup/partition-task.js';
 
 export interface LogDirsAccess {
   readonly brokerId: number;
   /** Undefined before the logs are open. */
   readonly logs: () => LogManager | undefined;
+  readonly stalls: () => readonly Stall[];
   readonly source: MetadataSource;
   /** Whether a directory gets no new logs. */
   readonly isCordoned: (directory: string) => boolean;
 }
 
-export function localLogDirs({ brokerId, logs, source, isCordoned }: LogDirsAccess): LocalLogDirs {
+export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: LogDirsAccess): LocalLogDirs {
   const opened = (): LogManager => {
     const manager = logs();
     if (manager === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this broker is starting: retry');
@@ -37,6 +39,7 @@ export function localLogDirs({ brokerId, logs, source, isCordoned }: LogDirsAcce
           .sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1)),
       }));
     },
+    cleanup: () => ({ stalled: [...stalls()] }),
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;
       if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`);

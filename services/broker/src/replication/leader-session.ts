@@ -13,13 +13,13 @@ import type { internal } from '@barnabas/protocol';
 import { refusals } from '../core/index.js';
 import type { Follow, FollowPosition } from '../core/index.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
-import { baseOffsetOf } from './batch-offsets.js';
 import { BatchSender } from './batch-sender.js';
 import type { BatchSenderOptions } from './batch-sender.js';
 import { MarkSender } from './mark-sender.js';
 import { ended, positionToProto, response } from './messages.js';
 import { Outlet } from './outlet.js';
 import type { Send } from './outlet.js';
+import { canSkipRemotePart, mayMissTombstones, restartPosition } from './restart-position.js';
 import { Served } from './served.js';
 import type { ServedEvents } from './served.js';
 
@@ -131,12 +131,17 @@ export class LeaderSession implements ServedEvents {
   // --- what the core says ---
 
   positioned(served: Served, position: FollowPosition): void {
-    if (served.state !== 'opening') return;
-    if (position.kind === 'restart') {
-      this.#restart(served, position.offset);
+    const { log, follow } = served;
+    if (served.state !== 'opening' || log === undefined) return;
+    const mayContinue = position.kind === 'agreed' && !mayMissTombstones(log, follow);
+    if (position.kind === 'diverging' || (mayContinue && !canSkipRemotePart(log, follow))) {
+      this.#answer(served, position);
       return;
     }
-    this.#answer(served, position);
+    restartPosition(log, follow, mayContinue).then(
+      (answer) => (served.state === 'opening' ? this.#answer(served, answer) : undefined),
+      (caught: unknown) => this.failed(served, caught),
+    );
   }
 
   ended(served: Served, error: BarnabasError): void {
@@ -161,25 +166,9 @@ export class LeaderSession implements ServedEvents {
 
   #followOf(request: internal.Follow): Follow {
     const { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset } = request;
-    return { ...this.follower, leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
-  }
-
-  /**
-   * A log start may lie inside of a batch, since records are deleted one by one and batches are stored
-   * whole. A follower with an empty log begins where that batch does, or the first batch would not fit.
-   */
-  #restart(served: Served, logStartOffset: number): void {
-    const { log, follow } = served;
-    if (log === undefined) return;
-    log.read({ offset: logStartOffset, maxBytes: 1, maxOffset: log.logEndOffset, minOneBatch: true }).then(
-      ({ batches: [first] }) => {
-        if (served.state !== 'opening') return;
-        const offset = first === undefined ? logStartOffset : Math.min(logStartOffset, baseOffsetOf(first));
-        const isThere = follow.lastEpoch < 0 && follow.logEndOffset === offset;
-        this.#answer(served, isThere ? { kind: 'agreed' } : { kind: 'restart', offset });
-      },
-      (caught: unknown) => this.failed(served, caught),
-    );
+    const { tombstonesExpiredTo, hasRemoteStorage } = request;
+    const log = { lastEpoch, logStartOffset, logEndOffset, tombstonesExpiredTo, hasRemoteStorage };
+    return { ...this.follower, leaderEpoch, partitionEpoch, ...log };
   }
 
   #answer(served: Served, position: FollowPosition): void {

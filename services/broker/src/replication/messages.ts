@@ -54,8 +54,10 @@ export function positionFromProto({ answer }: internal.FollowPosition): FollowPo
       return { kind: 'agreed' };
     case 'diverging':
       return { kind: 'diverging', epoch: answer.diverging.epoch, endOffset: answer.diverging.endOffset };
-    case 'restart':
-      return { kind: 'restart', offset: answer.restart.offset };
+    case 'restart': {
+      const { offset, compactedTo, remotePart } = answer.restart;
+      return { kind: 'restart', offset, ...(compactedTo !== undefined && { source: { compactedTo, remotePart } }) };
+    }
     case undefined:
       throw new BarnabasError('INVALID_REQUEST', 'the leader has answered with a position of no kind');
   }
@@ -72,6 +74,6 @@ function answerToProto(position: FollowPosition): NonNullable<internal.FollowPos
     case 'diverging':
       return { $case: 'diverging', diverging: { epoch: position.epoch, endOffset: position.endOffset } };
     case 'restart':
-      return { $case: 'restart', restart: { offset: position.offset } };
+      return { $case: 'restart', restart: { offset: position.offset, ...position.source } };
   }
 }

@@ -111,7 +111,7 @@ export class ReplicaEffects {
       case 'cutLog':
         return logs.cut(effect.partition, effect.cut);
       case 'restartLog':
-        return logs.restart(effect.partition, effect.at);
+        return logs.restart(effect.partition, effect.at, effect.source);
       case 'replicate':
         return this.#appends.asFollower(effect.partition, effect.handle, effect.batches as InboundBatches);
       case 'acknowledge':
@@ -202,10 +202,11 @@ export class ReplicaEffects {
   // --- the follower's part ---
 
   #ask(partition: ReplicaPartition, handle: number): void {
-    const { latestEpoch: lastEpoch } = this.options.logs.ofOnline(partition);
+    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier } = this.options.logs.ofOnline(partition);
     const { leaderEpoch, partitionEpoch, logStartOffset, logEndOffset } = partition;
     const question = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
-    this.#replication?.ask(partition, handle, question);
+    const hasRemoteStorage = tier?.canAdoptRemotePart === true;
+    this.#replication?.ask(partition, handle, { ...question, tombstonesExpiredTo, hasRemoteStorage });
   }
 
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {

@@ -7,7 +7,7 @@
  */
 import { InvariantError, deferred, present } from '@barnabas/common';
 import type { Deferred, Logger } from '@barnabas/common';
-import type { LogManager, PartitionLog } from '@barnabas/log';
+import type { CopySource, LogManager, PartitionLog } from '@barnabas/log';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { LogCut } from '../core/index.js';
 import type { GatheredLog } from './gathered-log.js';
@@ -99,7 +99,8 @@ export class ReplicaLogs {
       from: logEndOffset,
       to,
     });
-    this.#reshape(partition, (log) => log.truncateTo(to));
+    // After an unclean election: compaction may have removed records for later ones that are truncated now.
+    this.#reshape(partition, (log) => log.truncateTo(to < log.compactedTo ? Math.min(to, log.logStartOffset) : to));
   }
 
   /** Takes away what the source of a mirror does not have, once. */
@@ -123,11 +124,12 @@ export class ReplicaLogs {
   }
 
   /** Empties the log, which then starts at the offset `at`. */
-  restart(partition: ReplicaPartition, at: number): void {
+  restart(partition: ReplicaPartition, at: number, source?: CopySource): void {
     const { topic, partition: number, leader, leaderEpoch, logStartOffset, logEndOffset } = partition;
     if (logEndOffset > logStartOffset) {
-      this.options.logger.warn('A follower empties its log: it shares no record with the log of its leader', {
-        action: 'nothing; if it recurs, look for unclean elections and for brokers that lose their disks',
+      this.options.logger.warn('A follower empties its log: it cannot continue it from the log of its leader', {
+        action:
+          'none, if it was away for longer than retention.ms, local.retention.ms or delete.retention.ms; otherwise look for unclean elections and lost disks',
         topic,
         partition: number,
         leader,
@@ -136,7 +138,7 @@ export class ReplicaLogs {
         at,
       });
     }
-    this.#reshape(partition, (log) => log.truncateFullyAndStartAt(at));
+    this.#reshape(partition, (log) => log.truncateFullyAndStartAt(at, source));
   }
 
   /** Cuts off what is below. The log takes this while it is in use, so it is no step on its files. */

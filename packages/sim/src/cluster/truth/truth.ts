@@ -163,10 +163,10 @@ export class Truth {
         await log.truncateTo(offset);
         replica.cutTo(log.logEndOffset);
       },
-      truncateFullyAndStartAt: async (offset) => {
+      truncateFullyAndStartAt: async (offset, source) => {
         replica.beginning = offset;
-        await log.truncateFullyAndStartAt(offset);
-        replica.beginAt(offset);
+        await log.truncateFullyAndStartAt(offset, source);
+        replica.beginAt(log.logEndOffset);
       },
     });
   }

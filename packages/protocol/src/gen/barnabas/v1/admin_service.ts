@@ -943,6 +943,8 @@ export interface DescribeLogDirsRequest {
   brokerIds: number[];
   /** Logs of these topics alone; empty means all. */
   topics: string[];
+  /** Return `cleanup` instead of `log_dirs`, which does not read the disk. `topics` is ignored. Default: false. */
+  cleanupOnly?: boolean | undefined;
 }
 
 /** What is in log directories. */
@@ -958,7 +960,31 @@ export interface BrokerLogDirs {
   /** In the order of log.dirs. */
   logDirs: LogDir[];
   /** Why it has not answered; absent on success. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** The state of its background work; present only with `cleanup_only`. */
+  cleanup?: CleanupStatus | undefined;
+}
+
+/** The state of a broker's retention, compaction and tiering. */
+export interface CleanupStatus {
+  /** Empty if every task makes progress. */
+  stalled: StalledCleanup[];
+}
+
+/** A replica for which a background task makes no progress. */
+export interface StalledCleanup {
+  /** "retention", "compaction" or "tiering". */
+  task: string;
+  /** Topic name. */
+  topic: string;
+  /** From 0. */
+  partition: number;
+  /** Milliseconds without progress, counted at most from the start of the broker. */
+  stalledMs: number;
+  /** The last error, or what the task is waiting for. */
+  reason: string;
 }
 
 /** A log directory. */
@@ -6453,7 +6479,7 @@ export const ClientQuotaEntityPart = {
 };
 
 function createBaseDescribeLogDirsRequest(): DescribeLogDirsRequest {
-  return { brokerIds: [], topics: [] };
+  return { brokerIds: [], topics: [], cleanupOnly: undefined };
 }
 
 export const DescribeLogDirsRequest = {
@@ -6465,6 +6491,9 @@ export const DescribeLogDirsRequest = {
     writer.ldelim();
     for (const v of message.topics) {
       writer.uint32(18).string(v!);
+    }
+    if (message.cleanupOnly !== undefined) {
+      writer.uint32(24).bool(message.cleanupOnly);
     }
     return writer;
   },
@@ -6500,6 +6529,13 @@ export const DescribeLogDirsRequest = {
 
           message.topics.push(reader.string());
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.cleanupOnly = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6516,6 +6552,7 @@ export const DescribeLogDirsRequest = {
     const message = createBaseDescribeLogDirsRequest();
     message.brokerIds = object.brokerIds?.map((e) => e) || [];
     message.topics = object.topics?.map((e) => e) || [];
+    message.cleanupOnly = object.cleanupOnly ?? undefined;
     return message;
   },
 };
@@ -6566,7 +6603,7 @@ export const DescribeLogDirsResponse = {
 };
 
 function createBaseBrokerLogDirs(): BrokerLogDirs {
-  return { brokerId: 0, logDirs: [], error: undefined };
+  return { brokerId: 0, logDirs: [], error: undefined, cleanup: undefined };
 }
 
 export const BrokerLogDirs = {
@@ -6579,6 +6616,9 @@ export const BrokerLogDirs = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.cleanup !== undefined) {
+      CleanupStatus.encode(message.cleanup, writer.uint32(34).fork()).ldelim();
     }
     return writer;
   },
@@ -6611,6 +6651,13 @@ export const BrokerLogDirs = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.cleanup = CleanupStatus.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6628,6 +6675,143 @@ export const BrokerLogDirs = {
     message.brokerId = object.brokerId ?? 0;
     message.logDirs = object.logDirs?.map((e) => LogDir.fromPartial(e)) || [];
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.cleanup = (object.cleanup !== undefined && object.cleanup !== null)
+      ? CleanupStatus.fromPartial(object.cleanup)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseCleanupStatus(): CleanupStatus {
+  return { stalled: [] };
+}
+
+export const CleanupStatus = {
+  encode(message: CleanupStatus, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.stalled) {
+      StalledCleanup.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CleanupStatus {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCleanupStatus();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.stalled.push(StalledCleanup.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<CleanupStatus>): CleanupStatus {
+    return CleanupStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CleanupStatus>): CleanupStatus {
+    const message = createBaseCleanupStatus();
+    message.stalled = object.stalled?.map((e) => StalledCleanup.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseStalledCleanup(): StalledCleanup {
+  return { task: "", topic: "", partition: 0, stalledMs: 0, reason: "" };
+}
+
+export const StalledCleanup = {
+  encode(message: StalledCleanup, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.task !== "") {
+      writer.uint32(10).string(message.task);
+    }
+    if (message.topic !== "") {
+      writer.uint32(18).string(message.topic);
+    }
+    if (message.partition !== 0) {
+      writer.uint32(24).int32(message.partition);
+    }
+    if (message.stalledMs !== 0) {
+      writer.uint32(32).int64(message.stalledMs);
+    }
+    if (message.reason !== "") {
+      writer.uint32(42).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StalledCleanup {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStalledCleanup();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.task = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.topic = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.stalledMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StalledCleanup>): StalledCleanup {
+    return StalledCleanup.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StalledCleanup>): StalledCleanup {
+    const message = createBaseStalledCleanup();
+    message.task = object.task ?? "";
+    message.topic = object.topic ?? "";
+    message.partition = object.partition ?? 0;
+    message.stalledMs = object.stalledMs ?? 0;
+    message.reason = object.reason ?? "";
     return message;
   },
 };

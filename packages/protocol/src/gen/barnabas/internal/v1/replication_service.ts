@@ -91,6 +91,12 @@ export interface Follow {
   logEndOffset: number;
   /** Begin with throttled credit. */
   throttled: boolean;
+  /** The follower holds no record that an expired tombstone below this offset deletes. Absent in older releases. */
+  tombstonesExpiredTo?:
+    | number
+    | undefined;
+  /** The follower can read the partition from tiered storage, and need not copy that part. Absent: it cannot. */
+  hasRemoteStorage?: boolean | undefined;
 }
 
 /** Stops with a partition. Nothing answers it; what is on its way may still come. */
@@ -167,10 +173,19 @@ export interface DivergingPosition {
   endOffset: number;
 }
 
-/** The logs have nothing in common. */
+/** The follower must empty its log. */
 export interface RestartPosition {
   /** Begin here. */
   offset: number;
+  /** The leader's log is compacted up to this offset. Absent: 0. */
+  compactedTo?:
+    | number
+    | undefined;
+  /**
+   * The state of the log below `offset`, whose batches are in tiered storage (packages/log, tier/remote-part.ts).
+   * Absent: the log starts at `offset`.
+   */
+  remotePart?: Buffer | undefined;
 }
 
 /** Data of one partition. */
@@ -700,6 +715,8 @@ function createBaseFollow(): Follow {
     logStartOffset: 0,
     logEndOffset: 0,
     throttled: false,
+    tombstonesExpiredTo: undefined,
+    hasRemoteStorage: undefined,
   };
 }
 
@@ -731,6 +748,12 @@ export const Follow = {
     }
     if (message.throttled !== false) {
       writer.uint32(72).bool(message.throttled);
+    }
+    if (message.tombstonesExpiredTo !== undefined) {
+      writer.uint32(80).int64(message.tombstonesExpiredTo);
+    }
+    if (message.hasRemoteStorage !== undefined) {
+      writer.uint32(88).bool(message.hasRemoteStorage);
     }
     return writer;
   },
@@ -805,6 +828,20 @@ export const Follow = {
 
           message.throttled = reader.bool();
           continue;
+        case 10:
+          if (tag !== 80) {
+            break;
+          }
+
+          message.tombstonesExpiredTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.hasRemoteStorage = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -828,6 +865,8 @@ export const Follow = {
     message.logStartOffset = object.logStartOffset ?? 0;
     message.logEndOffset = object.logEndOffset ?? 0;
     message.throttled = object.throttled ?? false;
+    message.tombstonesExpiredTo = object.tombstonesExpiredTo ?? undefined;
+    message.hasRemoteStorage = object.hasRemoteStorage ?? undefined;
     return message;
   },
 };
@@ -1351,13 +1390,19 @@ export const DivergingPosition = {
 };
 
 function createBaseRestartPosition(): RestartPosition {
-  return { offset: 0 };
+  return { offset: 0, compactedTo: undefined, remotePart: undefined };
 }
 
 export const RestartPosition = {
   encode(message: RestartPosition, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.offset !== 0) {
       writer.uint32(8).int64(message.offset);
+    }
+    if (message.compactedTo !== undefined) {
+      writer.uint32(16).int64(message.compactedTo);
+    }
+    if (message.remotePart !== undefined) {
+      writer.uint32(26).bytes(message.remotePart);
     }
     return writer;
   },
@@ -1376,6 +1421,20 @@ export const RestartPosition = {
 
           message.offset = longToNumber(reader.int64() as Long);
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.compactedTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.remotePart = reader.bytes() as Buffer;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1391,6 +1450,8 @@ export const RestartPosition = {
   fromPartial(object: DeepPartial<RestartPosition>): RestartPosition {
     const message = createBaseRestartPosition();
     message.offset = object.offset ?? 0;
+    message.compactedTo = object.compactedTo ?? undefined;
+    message.remotePart = object.remotePart ?? undefined;
     return message;
   },
 };

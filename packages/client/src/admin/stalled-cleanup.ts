@@ -1,0 +1,13 @@
+/** Replicas for which retention, compaction or tiering makes no progress. */
+import type { AdminCallOptions } from './admin-types.js';
+import type { Admin } from './admin.js';
+import type { StalledCleanup } from './log-dirs.js';
+
+/** Asks some brokers, or all. Brokers that do not respond, or that run an older release, report nothing. */
+export async function listStalledCleanups(
+  admin: Pick<Admin, 'describeLogDirs'>,
+  options: AdminCallOptions & { readonly brokers?: readonly number[] } = {},
+): Promise<readonly (StalledCleanup & { readonly brokerId: number })[]> {
+  const brokers = await admin.describeLogDirs({ ...options, cleanupOnly: true });
+  return brokers.flatMap(({ brokerId, cleanup }) => (cleanup?.stalled ?? []).map((one) => ({ ...one, brokerId })));
+}

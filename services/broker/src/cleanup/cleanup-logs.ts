@@ -1,0 +1,60 @@
+/** Gives background tasks the logs of this broker's replicas, leaders and followers alike. */
+import type { Clock } from '@barnabas/common';
+import type { LogManager, PartitionLog } from '@barnabas/log';
+import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
+
+export interface CleanupLogsOptions {
+  readonly driver: Pick<ReplicaDriver, 'partitions' | 'openedLog' | 'openLog' | 'logStartMoved'>;
+  readonly logs: Pick<LogManager, 'storedLogs'>;
+  readonly clock: Clock;
+  /** transaction.max.timeout.ms: a transaction that stays open for longer does not end by itself. */
+  readonly maxTransactionMs: number;
+}
+
+export class CleanupLogs {
+  /** Since when the last stable offset has stayed below the high watermark at the same offset. */
+  readonly #held = new WeakMap<ReplicaPartition, { readonly offset: number; readonly sinceMs: number }>();
+
+  constructor(private readonly options: CleanupLogsOptions) {}
+
+  partitions(): Iterable<ReplicaPartition> {
+    return this.options.driver.partitions();
+  }
+
+  /** The wanted replicas whose logs are open, or are on disk and can be opened: unused records expire too. */
+  async select(isWanted: (partition: ReplicaPartition) => boolean): Promise<ReplicaPartition[]> {
+    const wanted = [...this.partitions()].filter(isWanted);
+    const isClosed = (one: ReplicaPartition): boolean => one.log.kind === 'closed' && one.refusal() === undefined;
+    const stored = wanted.some(isClosed) ? await this.options.logs.storedLogs() : [];
+    const ids = new Set(stored.map(({ topicId, partition }) => `${topicId}-${partition}`));
+    return wanted.filter((one) => one.log.kind === 'online' || ids.has(`${one.topicId}-${one.partition}`));
+  }
+
+  opened(partition: ReplicaPartition): PartitionLog | undefined {
+    return this.options.driver.openedLog(partition);
+  }
+
+  /** Undefined while the log is offline, or while a follower opens or truncates it. */
+  async open(partition: ReplicaPartition): Promise<PartitionLog | undefined> {
+    const log = this.opened(partition);
+    if (log !== undefined || partition.refusal() !== undefined) return log;
+    return this.options.driver.openLog(partition);
+  }
+
+  /** Tells the replica where its log starts now. */
+  reportLogStart(partition: ReplicaPartition, log: PartitionLog): void {
+    if (this.opened(partition) === log) this.options.driver.logStartMoved(partition, log.logStartOffset);
+  }
+
+  /** Describes a transaction that has held the last stable offset for too long. Call it on every run of a task. */
+  hangingTransaction(partition: ReplicaPartition): string | undefined {
+    const { topic, lastStableOffset: offset, highWatermark } = partition;
+    const now = this.options.clock.monotonic();
+    if (offset >= highWatermark || this.#held.get(partition)?.offset !== offset) this.#held.delete(partition);
+    if (offset >= highWatermark) return undefined;
+    const held = this.#held.get(partition) ?? { offset, sinceMs: now };
+    this.#held.set(partition, held);
+    if (now - held.sinceMs <= this.options.maxTransactionMs) return undefined;
+    return `a transaction has been open at offset ${offset} of ${topic} for longer than transaction.max.timeout.ms: commit or abort it`;
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Compacts the replicas of topics with cleanup.policy=compact: every log.cleaner.backoff.ms, the dirtiest first, and no
+ * faster than log.cleaner.io.max.bytes.per.second. @barnabas/log decides what is due and does the work.
+ */
+import { BYTES_PER_KEY, KeyMap } from '@barnabas/log';
+import type { CompactionInput, PartitionLog } from '@barnabas/log';
+import type { ReplicaPartition } from '../runtime/replica-driver.js';
+import type { TopicConfigs } from '../runtime/topic-configs.js';
+import type { CleanupLogs } from './cleanup-logs.js';
+import { Pacer } from './pacer.js';
+import { PartitionTask } from './partition-task.js';
+import type { Job, Outcome, TaskEnvironment } from './partition-task.js';
+
+export interface LogCleanerOptions extends TaskEnvironment {
+  readonly logs: CleanupLogs;
+  readonly configs: Pick<TopicConfigs, 'logConfig'>;
+  readonly intervalMs: number;
+  readonly maxBytesPerSecond: number;
+  /** Size of the map of keys. A log with more keys takes several passes. */
+  readonly maxMapBytes: number;
+}
+
+/** Slots for each offset, so that the map is not full even if every record has its own key. */
+const MAP_SLACK = 1.5;
+/** The share of maxMapBytes for a job that starts while a long one is still running. */
+const SIDE_MAP_SHARE = 1 / 8;
+
+export class LogCleaner {
+  readonly task: PartitionTask;
+  readonly #pacer: Pacer;
+
+  constructor(private readonly options: LogCleanerOptions) {
+    this.#pacer = new Pacer(options.maxBytesPerSecond, options);
+    this.task = new PartitionTask({
+      ...options,
+      name: 'compaction',
+      select: () => this.#select(),
+      run: (partition, job) => this.#clean(partition, job),
+      failure: {
+        message: 'Compaction failed for a partition',
+        action: 'check the disk; it is retried after log.cleaner.backoff.ms',
+      },
+    });
+  }
+
+  stop(): Promise<void> {
+    this.#pacer.stop();
+    return this.task.stop();
+  }
+
+  async #select(): Promise<readonly ReplicaPartition[]> {
+    const { logs, configs } = this.options;
+    const compacted = await logs.select(({ topic }) => configs.logConfig(topic).cleanupPolicy.includes('compact'));
+    return compacted
+      .map((one) => ({ one, ratio: logs.opened(one)?.compactionPlan(this.#inputOf(one))?.dirtyRatio ?? 0 }))
+      .sort((a, b) => b.ratio - a.ratio)
+      .map(({ one }) => one);
+  }
+
+  #inputOf(partition: ReplicaPartition): CompactionInput {
+    return {
+      now: this.options.clock.now(),
+      highWatermark: partition.lastStableOffset,
+      followersEndOffset: () => followersEndOffset(partition),
+    };
+  }
+
+  async #clean(partition: ReplicaPartition, job: Job): Promise<Outcome> {
+    const { logs, logger, maxMapBytes } = this.options;
+    const log = await logs.open(partition);
+    if (log === undefined) return 'done';
+    await log.closeSegmentIfDue(this.#inputOf(partition));
+    const input = this.#inputOf(partition);
+    const plan = log.compactionPlan(input);
+    if (plan?.isDue === true) {
+      const maxBytes = job.isAlone ? maxMapBytes : maxMapBytes * SIDE_MAP_SHARE;
+      const result = await log.compact({
+        ...input,
+        keys: new KeyMap(Math.min(maxBytes, Math.ceil((plan.to - plan.from) * MAP_SLACK) * BYTES_PER_KEY)),
+        pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
+        isOver: () => this.task.isOver,
+      });
+      logger.debug('Compacted a log', { topic: partition.topic, partition: partition.partition, ...result });
+    }
+    const blockedBy = this.#obstacle(partition, log);
+    return blockedBy === undefined ? 'done' : { blockedBy };
+  }
+
+  #obstacle(partition: ReplicaPartition, log: PartitionLog): string | undefined {
+    const { highWatermark, lastStableOffset } = partition;
+    const hanging = this.options.logs.hangingTransaction(partition);
+    const wanted =
+      hanging === undefined ? undefined : log.compactionPlan({ ...this.#inputOf(partition), highWatermark });
+    if (wanted?.isDue === true && wanted.to > Math.max(wanted.from, lastStableOffset)) return hanging;
+    const { tier, config } = log;
+    const isGivenUp = config.remoteLogDeleteOnDisable === true && config.remoteStorageEnable !== true;
+    if (tier?.isUsed !== true || isGivenUp) return undefined;
+    return `records below offset ${tier.localStartOffset} are only in tiered storage and cannot be compacted, so tombstones stay too: delete them with remote.storage.enable=false and remote.log.delete.on.disable=true`;
+  }
+}
+
+/**
+ * A tombstone waits for the followers that are fetching now. A follower that is away does not hold it back, and copies
+ * the log again if it has missed one (docs/protocols/replication.md, R9).
+ */
+function followersEndOffset({ leading }: ReplicaPartition): number {
+  let lowest = Infinity;
+  for (const { sink, logEndOffset } of leading?.followers() ?? []) {
+    if (sink !== undefined) lowest = Math.min(lowest, logEndOffset);
+  }
+  return lowest;
+}

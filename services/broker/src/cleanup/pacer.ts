@@ -1,0 +1,36 @@
+/** Limits the bytes per second that the jobs of one background task read or write together. */
+import { deferred } from '@barnabas/common';
+import type { Clock, Timers } from '@barnabas/common';
+
+export class Pacer {
+  /** When everything taken so far has been paid for. */
+  #freeAtMs = 0;
+  readonly #wakers = new Set<() => void>();
+  #isOver = false;
+
+  constructor(
+    private readonly bytesPerSecond: number,
+    private readonly environment: { readonly clock: Clock; readonly timers: Timers },
+  ) {}
+
+  /** Waits until the bytes taken before have been paid for. Always yields to the event loop. */
+  async take(bytes: number): Promise<void> {
+    if (this.#isOver) return;
+    const now = this.environment.clock.monotonic();
+    const waitMs = Math.max(0, this.#freeAtMs - now);
+    this.#freeAtMs = now + waitMs + (bytes / this.bytesPerSecond) * 1000;
+    const done = deferred<void>();
+    const wake = (): void => done.resolve();
+    const timer = this.environment.timers.after(Math.floor(waitMs), wake);
+    this.#wakers.add(wake);
+    await done.promise;
+    this.#wakers.delete(wake);
+    timer.cancel();
+  }
+
+  /** Ends all waits. */
+  stop(): void {
+    this.#isOver = true;
+    for (const wake of this.#wakers) wake();
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * Applies retention.ms and retention.bytes to every replica, every log.retention.check.interval.ms. A follower takes its log
+ * start from the leader, but closes its own segments and removes expired records around delayed ones.
+ */
+import type { ReplicaPartition } from '../runtime/replica-driver.js';
+import type { CleanupLogs } from './cleanup-logs.js';
+import { PartitionTask } from './partition-task.js';
+import type { Outcome, TaskEnvironment } from './partition-task.js';
+
+export interface RetentionOptions extends TaskEnvironment {
+  readonly logs: CleanupLogs;
+  readonly intervalMs: number;
+}
+
+export function retentionTask(options: RetentionOptions): PartitionTask {
+  const { logs, clock, logger } = options;
+  const run = async (partition: ReplicaPartition): Promise<Outcome> => {
+    const log = await logs.open(partition);
+    if (log === undefined) return 'done';
+    const { topic, highWatermark, isLeader } = partition;
+    const result = await log.applyRetention({ now: clock.now(), highWatermark, isFollower: !isLeader });
+    if (isLeader) logs.reportLogStart(partition, log);
+    if (result.deletedSegments > 0) {
+      logger.debug('Retention deleted segments', { topic, partition: partition.partition, ...result });
+    }
+    return 'done';
+  };
+  return new PartitionTask({
+    ...options,
+    name: 'retention',
+    select: () => logs.select(() => true),
+    run,
+    failure: {
+      message: 'Retention failed for a partition',
+      action: 'check the disk; it is retried after log.retention.check.interval.ms',
+    },
+  });
+}

@@ -1,0 +1,98 @@
+/** What tiering does on leaders and followers for each configuration. What may be moved: @barnabas/log, tier/. */
+import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
+import type { LogConfig } from '@barnabas/log';
+import { CleanupLogs } from './cleanup-logs.js';
+import type { CleanupLogsOptions } from './cleanup-logs.js';
+import { Tiering } from './tiering.js';
+import type { TieringOptions } from './tiering.js';
+
+const MAX_TRANSACTION_MS = 1500;
+const ENABLED = { remoteStorageEnable: true };
+const GIVEN_UP = { remoteLogDeleteOnDisable: true };
+
+function worldOf(config: Partial<LogConfig>, { isLeader = true, hasRemote = true, objects = 1 } = {}) {
+  const done: string[] = [];
+  const note = (what: string, result?: unknown) => async () => (done.push(what), result);
+  const time = new VirtualTime();
+  const tier = {
+    isUsed: false,
+    localStartOffset: 20,
+    uncopiedBytes: 1,
+    leadershipMoved: () => undefined,
+    copy: note('copy', 0),
+    deleteExpired: note('delete expired', 0),
+    applyLocalRetention: note('free the disk', { droppedSegments: 0 }),
+  };
+  const log = { tier, logStartOffset: 0, deleteRecordsBefore: async (offset: number) => (log.logStartOffset = offset) };
+  const offsets = { logEndOffset: 50, highWatermark: 50, lastStableOffset: 50 };
+  const leading = isLeader ? { followers: () => [{ logStartOffset: 25 }] } : undefined;
+  const partition = { topic: 't', partition: 0, isLeader, leading, log: { kind: 'online' }, ...offsets };
+  const driver = {
+    partitions: () => [partition],
+    openedLog: () => log,
+    logStartMoved: (_: unknown, start: number) => done.push(`starts at ${start}`),
+  };
+  const logs = { driver, clock: time, maxTransactionMs: MAX_TRANSACTION_MS } as unknown as CleanupLogsOptions;
+  const remote = { segments: note('list', Array.from({ length: objects })), deleteAll: note('delete all') };
+  const tiering = new Tiering({
+    logs: new CleanupLogs(logs),
+    remote: hasRemote ? remote : undefined,
+    configs: { logConfig: () => ({ cleanupPolicy: ['delete'], ...config }) },
+    clock: time,
+    timers: time,
+    logger: silentLogger,
+    metrics: noMetrics,
+    intervalMs: 1000,
+    maxBytesPerSecond: 1e9,
+  } as unknown as TieringOptions);
+  tiering.task.start();
+  const run = async (times = 1): Promise<string[]> => {
+    for (let left = times; left > 0; left--) {
+      time.advance(1000);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    return done;
+  };
+  return { run, tier, partition, stalls: () => tiering.task.stalls() };
+}
+
+test.each<[Partial<LogConfig>, string[], string[]]>([
+  [ENABLED, ['copy', 'free the disk', 'delete expired'], ['free the disk']],
+  [{ ...ENABLED, remoteLogCopyDisable: true }, ['list', 'delete expired'], []],
+  [{ ...ENABLED, cleanupPolicy: ['compact'] }, ['list', 'delete expired'], []],
+  [{}, ['list', 'delete expired'], []],
+  [GIVEN_UP, ['starts at 25', 'delete all'], ['starts at 20']],
+])('%j', async (config, onLeader, onFollower) => {
+  expect(await worldOf(config).run()).toEqual(onLeader);
+  expect(await worldOf(config, { isLeader: false }).run()).toEqual(onFollower);
+});
+
+test('a partition that was never tiered is listed only once', async () => {
+  expect(await worldOf({}, { objects: 0 }).run(3)).toEqual(['list']);
+});
+
+test('failing uploads are a stall, and stop neither local retention nor deletion', async () => {
+  const { run, tier, stalls } = worldOf(ENABLED);
+  tier.copy = () => Promise.reject(new Error('denied'));
+  expect(await run()).toEqual(['free the disk', 'delete expired']);
+  await run(2);
+  expect(stalls()).toMatchObject([{ task: 'tiering', reason: 'denied' }]);
+});
+
+test('a tiered topic on a broker without a remote store is a stall', async () => {
+  const { run, stalls } = worldOf(ENABLED, { hasRemote: false });
+  await run();
+  expect(stalls()).toMatchObject([{ reason: expect.stringContaining('remote.log.storage.location') }]);
+});
+
+test('a transaction that outlasts transaction.max.timeout.ms is a stall', async () => {
+  const { run, partition, stalls } = worldOf(ENABLED);
+  partition.lastStableOffset = 30;
+  await run(2);
+  expect(stalls()).toEqual([]);
+  await run();
+  expect(stalls()).toMatchObject([{ reason: expect.stringContaining('open at offset 30') }]);
+  partition.lastStableOffset = 40;
+  await run();
+  expect(stalls()).toEqual([]);
+});

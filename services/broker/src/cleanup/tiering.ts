@@ -1,0 +1,198 @@
+/**
+ * Moves older segments of topics with remote.storage.enable to the remote store, every remote.log.manager.task.interval.ms.
+ * Leaders copy committed segments and delete expired objects. Every replica applies local.retention.ms and
+ * local.retention.bytes to its own disk.
+ *
+ * After tiered storage is switched off, objects expire with retention, or at once with remote.log.delete.on.disable. The
+ * objects of a deleted topic are removed. @barnabas/log, tier/, decides what may be copied and dropped.
+ */
+import type { Metrics } from '@barnabas/common';
+import type { LogTier, PartitionLog, RemoteStore, TopicPartition } from '@barnabas/log';
+import type { ImageChanges } from '@barnabas/metadata';
+import type { ReplicaPartition } from '../runtime/replica-driver.js';
+import type { TopicConfigs } from '../runtime/topic-configs.js';
+import type { CleanupLogs } from './cleanup-logs.js';
+import { Pacer } from './pacer.js';
+import { PartitionTask } from './partition-task.js';
+import type { Job, Outcome, TaskEnvironment } from './partition-task.js';
+
+type Remote = Pick<RemoteStore, 'segments' | 'deleteAll'>;
+
+export interface TieringOptions extends TaskEnvironment {
+  readonly nodeId: number;
+  /** Undefined without remote.log.storage.location. */
+  readonly remote: Remote | undefined;
+  readonly logs: CleanupLogs;
+  readonly configs: Pick<TopicConfigs, 'logConfig'>;
+  readonly intervalMs: number;
+  readonly maxBytesPerSecond: number;
+  readonly metrics: Metrics;
+}
+
+/**
+ * copy      segments are copied, and leave the disk
+ * keep      nothing is copied; existing objects expire with retention
+ * give-up   records that are only in the remote store are deleted, and then all objects
+ */
+type Mode = 'copy' | 'keep' | 'give-up';
+
+/** After this many bytes a partition with a backlog lets the others go first. */
+const TURN_BYTES = 64 * 1024 * 1024;
+
+export class Tiering {
+  readonly task: PartitionTask;
+  readonly #pacer: Pacer;
+  /** The leader epoch in which the objects of a partition were listed. */
+  readonly #epochs = new WeakMap<ReplicaPartition, number>();
+  readonly #withoutObjects = new WeakSet<ReplicaPartition>();
+  /** Deleted partitions whose objects are to be removed in the next run. */
+  readonly #deleted = new Set<TopicPartition>();
+
+  constructor(private readonly options: TieringOptions) {
+    this.#pacer = new Pacer(options.maxBytesPerSecond, options);
+    this.task = new PartitionTask({
+      ...options,
+      name: 'tiering',
+      select: () => this.#select(),
+      run: (partition, job) => this.#run(partition, job),
+      failure: {
+        message: 'Segments could not be moved to the remote store',
+        action: 'check the remote store; it is retried after remote.log.manager.task.interval.ms',
+      },
+    });
+    if (options.remote === undefined) return;
+    options.metrics.sampled(
+      {
+        name: 'barnabas_remote_copy_lag_bytes',
+        help: 'Bytes of closed segments led here that the remote store lacks (RemoteCopyLagBytes).',
+      },
+      () => this.#lagBytes(),
+    );
+  }
+
+  /** Does not wait for requests to the remote store. */
+  stop(): void {
+    this.#pacer.stop();
+    void this.task.stop();
+  }
+
+  /** Acts only on records that delete a topic: a snapshot that lacks one may be damaged. */
+  metadataChanged({ removedTopics, isSnapshot = false }: ImageChanges): void {
+    if (isSnapshot || this.options.remote === undefined) return;
+    for (const { id: topicId, name: topic, partitions } of removedTopics.values()) {
+      partitions.forEach(({ replicas }, partition) => {
+        if (!replicas.includes(this.options.nodeId)) return;
+        const log = { topic, topicId, partition };
+        // Again in the next run: an upload may be in flight.
+        this.#deleted.add(log);
+        this.#removeObjects(log);
+      });
+    }
+  }
+
+  #removeObjects(log: TopicPartition): void {
+    this.options.remote?.deleteAll(log).catch((error: unknown) => {
+      this.#deleted.add(log);
+      this.options.logger.warn('Failed to remove the objects of a deleted topic from the remote store', {
+        action: `check the remote store. This is retried until the broker stops; after that, delete the objects whose names contain ${log.topicId}`,
+        topic: log.topic,
+        partition: log.partition,
+        error,
+      });
+    });
+  }
+
+  #modeOf({ topic }: ReplicaPartition): Mode {
+    const config = this.options.configs.logConfig(topic);
+    if (config.remoteStorageEnable !== true) return config.remoteLogDeleteOnDisable === true ? 'give-up' : 'keep';
+    // A compacted topic can inherit remote.storage.enable from the broker's defaults.
+    return config.remoteLogCopyDisable === true || config.cleanupPolicy.includes('compact') ? 'keep' : 'copy';
+  }
+
+  async #select(): Promise<readonly ReplicaPartition[]> {
+    const { logs, remote } = this.options;
+    const deleted = [...this.#deleted];
+    this.#deleted.clear();
+    for (const log of deleted) this.#removeObjects(log);
+    const isCopied = (partition: ReplicaPartition): boolean => this.#modeOf(partition) === 'copy';
+    const selected = await logs.select((partition) => {
+      if (isCopied(partition)) return true;
+      if (remote === undefined) return false;
+      if (this.#modeOf(partition) === 'give-up') return true;
+      return partition.isLeader && partition.logEndOffset > 0 && !this.#withoutObjects.has(partition);
+    });
+    return [...selected.filter(isCopied), ...selected.filter((partition) => !isCopied(partition))];
+  }
+
+  async #run(partition: ReplicaPartition, job: Job): Promise<Outcome> {
+    const { logs, remote } = this.options;
+    if (remote === undefined) {
+      return { blockedBy: 'the topic has remote.storage.enable=true: set remote.log.storage.location on this broker' };
+    }
+    const log = await logs.open(partition);
+    const tier = log?.tier;
+    if (log === undefined || tier === undefined) return 'done';
+    if (this.#epochs.get(partition) !== partition.leaderEpoch) tier.leadershipMoved();
+    this.#epochs.set(partition, partition.leaderEpoch);
+    const mode = this.#modeOf(partition);
+    if (mode === 'copy') return this.#move(partition, tier, job);
+    if (mode === 'give-up') await this.#giveUp(partition, log, tier, remote);
+    else if (partition.isLeader) await this.#expire(partition, tier, remote);
+    return 'done';
+  }
+
+  async #move(partition: ReplicaPartition, tier: LogTier, job: Job): Promise<Outcome> {
+    const { logs, clock, logger } = this.options;
+    const { topic, isLeader, lastStableOffset: maxOffset } = partition;
+    this.#withoutObjects.delete(partition);
+    const pace = (bytes: number): Promise<void> => this.#pacer.take(bytes).then(job.progressed);
+    let copied = 0;
+    try {
+      if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: TURN_BYTES, pace });
+    } finally {
+      // Also if uploads fail: what is in the remote store already can still leave the disk, or expire.
+      const dropped = await tier.applyLocalRetention({ now: clock.now(), highWatermark: partition.highWatermark });
+      if (dropped.droppedSegments > 0) {
+        logger.debug('Local retention removed segments', { topic, partition: partition.partition, ...dropped });
+      }
+      if (isLeader) await tier.deleteExpired();
+    }
+    if (copied >= TURN_BYTES) return 'more';
+    const blockedBy = logs.hangingTransaction(partition);
+    return blockedBy !== undefined && isLeader && tier.uncopiedBytes > 0 ? { blockedBy } : 'done';
+  }
+
+  /** Any topic may have been tiered before this broker started, so each led partition is listed once. */
+  async #expire(partition: ReplicaPartition, tier: LogTier, remote: Remote): Promise<void> {
+    if (!tier.isUsed) {
+      // A failure is no stall for a topic that may never have been tiered. It counts in barnabas_remote_errors_total.
+      const objects = await remote.segments(partition).catch(() => undefined);
+      if (objects?.length === 0) this.#withoutObjects.add(partition);
+      if (objects === undefined || objects.length === 0) return;
+    }
+    await tier.deleteExpired();
+  }
+
+  /** Replicas keep different amounts on their disks. The log starts where all of them have it. */
+  async #giveUp(partition: ReplicaPartition, log: PartitionLog, tier: LogTier, remote: Remote): Promise<void> {
+    const followers = [...(partition.leading?.followers() ?? [])].map(({ logStartOffset }) => logStartOffset);
+    const start = Math.max(tier.localStartOffset, Math.min(partition.highWatermark, Math.max(...followers)));
+    if (start > log.logStartOffset) {
+      await log.deleteRecordsBefore(start);
+      this.options.logs.reportLogStart(partition, log);
+    }
+    if (!partition.isLeader || this.#withoutObjects.has(partition)) return;
+    await remote.deleteAll(partition).finally(() => tier.leadershipMoved());
+    this.#withoutObjects.add(partition);
+  }
+
+  #lagBytes(): number {
+    const { logs } = this.options;
+    let bytes = 0;
+    for (const partition of logs.partitions()) {
+      if (!partition.isLeader || this.#modeOf(partition) !== 'copy') continue;
+      bytes += logs.opened(partition)?.tier?.uncopiedBytes ?? 0;
+    }
+    return bytes;
+  }
+}
