@@ -12,3 +12,4 @@ export * from './purgatory.js';
 export * from './random.js';
 export * from './time.js';
 export * from './tracing.js';
+export * from './turn-buffer.js';

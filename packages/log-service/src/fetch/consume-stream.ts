@@ -15,7 +15,7 @@
  *   CST2  records of one partition go out in offset order, each once, none before its start, none at or above its end
  *   CST3  a position is reported after the records before it, and no later than the records after it
  */
-import { InvariantError, growingPauseMs, present } from '@barnabas/common';
+import { InvariantError, TurnBuffer, growingPauseMs, present } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import {
   BarnabasError,
@@ -90,6 +90,10 @@ export class ConsumeStream {
   readonly #fetched: Fetched[] = [];
   /** The rest of the message that is being sent. */
   #chunks: Generator<ConsumedChunk, void, undefined> | undefined;
+  /** Records of any partitions, for the next message. */
+  readonly #outgoing: TurnBuffer<v1.ConsumedRecord[]>;
+  /** Positions that may be reported only after those records (CST3). */
+  readonly #laterPositions = new Map<Reading, number>();
   #topicId = '';
   #left: number;
   #isBlocked = false;
@@ -123,6 +127,7 @@ export class ConsumeStream {
     this.#calledAtMs = log.clock.now();
     this.#from = (request.positions?.defaultStart ?? request.start)?.position;
     this.#resumed = new Map(request.positions?.partitions.map(({ partition, offset }) => [partition, offset]));
+    this.#outgoing = new TurnBuffer(log.timers, (chunks) => this.#guarded(() => this.#sendRecords(chunks)));
     this.#reads = log.open((message, release) => this.#receive(message, release), context.caller);
     stream.handle({
       onMessage() {},
@@ -443,20 +448,34 @@ export class ConsumeStream {
     return consumedRecords(wanted, batches, { checkCrcs: this.#log.isRouted });
   }
 
-  #write(reading: Reading, { records }: ConsumedChunk): void {
+  #write(reading: Reading, { records, bytes }: ConsumedChunk): void {
     const wanted = records.length > this.#left ? records.slice(0, this.#left) : records;
     this.#left -= wanted.length;
     this.#log.consumed(this.#request.topic, wanted.length);
     reading.clientPosition = (wanted.at(-1)?.offset ?? -1) + 1;
-    this.#send(wanted, NOBODY_NAMED);
+    this.#outgoing.add(wanted, bytes);
     if (this.#left === 0) this.#finish(undefined);
+  }
+
+  #sendRecords(chunks: readonly v1.ConsumedRecord[][]): void {
+    const records: v1.ConsumedRecord[] = [];
+    for (const chunk of chunks) for (const record of chunk) records.push(record);
+    this.#send(records, NOBODY_NAMED);
+    for (const [reading, offset] of this.#laterPositions) this.#reach(reading, offset);
+    this.#laterPositions.clear();
+  }
+
+  /** There is nothing to send below the offset: it follows transaction markers, aborted records or a gap. */
+  #reach(reading: Reading, offset: number): void {
+    if (offset <= reading.clientPosition) return;
+    if (this.#outgoing.isEmpty) this.#moveClient(reading, offset);
+    else this.#laterPositions.set(reading, offset);
   }
 
   #endMessage({ reading, batches, nextOffset, release }: Fetched): void {
     this.#fetched.shift();
     this.#chunks = undefined;
-    const reached = Math.min(nextOffset, reading.extent?.until ?? Infinity);
-    if (reached > reading.clientPosition) this.#moveClient(reading, reached);
+    this.#reach(reading, Math.min(nextOffset, reading.extent?.until ?? Infinity));
     if (!reading.isDone && nextOffset >= (reading.extent?.until ?? Infinity)) this.#endReading(reading);
     release?.();
     if (!this.#isOver && batches.length > 0) this.#reads.grant(batches.length);
@@ -495,6 +514,7 @@ export class ConsumeStream {
   // --- the end ---
 
   #finish(error: BarnabasError | undefined): void {
+    this.#outgoing.flush();
     if (this.#isOver) return;
     if (error !== undefined) this.#log.failed(this.#request.topic, error);
     // A call without records has no message, unless the same request would start elsewhere next time.
@@ -517,6 +537,7 @@ export class ConsumeStream {
     this.#positionsTimer?.cancel();
     this.#reads.close();
     this.#fetched.length = 0;
+    this.#outgoing.clear();
   }
 
   #guarded(action: () => void): void {

@@ -8,10 +8,10 @@
  * A client that does not read is not read from either: nothing it sends can make this side hold more.
  * Protocol: docs/protocols/fetch.md.
  */
+import { TurnBuffer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Caller, MessageStream } from '@barnabas/rpc';
-import { ResponseBundler } from './response-bundler.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
 type Stream = MessageStream<v1.FetchRequest, v1.FetchResponse>;
@@ -28,7 +28,8 @@ export class FetchStream {
   readonly #reads: PartitionReads;
   readonly #subscriptions = new Map<number, Subscription>();
   /** Set once the client accepts several responses in one message. */
-  #bundler: ResponseBundler | undefined;
+  #bundle: TurnBuffer<v1.FetchResponse> | undefined;
+  #isFull = false;
   /** The client has said all it will say. */
   #isHalfClosed = false;
   #isOver = false;
@@ -40,7 +41,7 @@ export class FetchStream {
     stream.handle({
       onMessage: (message) => this.#guarded(() => this.#receive(message)),
       onDrain: () => {
-        this.#bundler?.drained();
+        this.#isFull = false;
         stream.resume();
         this.#reads.drained();
       },
@@ -70,7 +71,9 @@ export class FetchStream {
         return this.#unsubscribe(request.unsubscribe.subscriptionId);
       case 'credit':
         if (request.credit.acceptsMore === true) {
-          this.#bundler ??= new ResponseBundler(this.#log.timers, (message) => this.#write(message));
+          this.#bundle ??= new TurnBuffer(this.#log.timers, ([first, ...responses]) =>
+            this.#write(responses.length === 0 ? first : { ...first, more: { responses } }),
+          );
         }
         return this.#reads.grant(request.credit.bytes);
       case undefined:
@@ -108,16 +111,17 @@ export class FetchStream {
   #send(message: v1.FetchResponse, release?: () => void): boolean {
     if (this.#isOver) return true;
     if (message.ended) this.#forget(message);
-    const hasRoom = this.#bundler?.add(message) ?? this.#write(message);
+    if (this.#bundle === undefined) this.#write(message);
+    else this.#bundle.add(message, message.batches.length);
     release?.();
     this.#endIfExhausted();
-    return hasRoom;
+    return !this.#isFull;
   }
 
-  #write(message: v1.FetchResponse): boolean {
-    const hasRoom = this.#stream.write(message);
-    if (!hasRoom) this.#stream.pause();
-    return hasRoom;
+  #write(message: v1.FetchResponse): void {
+    if (this.#stream.write(message)) return;
+    this.#isFull = true;
+    this.#stream.pause();
   }
 
   #forget({ subscriptionId, error }: v1.FetchResponse): void {
@@ -137,7 +141,7 @@ export class FetchStream {
   #close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#bundler?.flush();
+    this.#bundle?.flush();
     this.#reads.close();
     this.#subscriptions.clear();
   }

@@ -4,8 +4,9 @@
  *   start --> joining --started--> consuming --client closed, stream broken, coordinator gone--> over
  * However it ends, the consumer leaves: what it has not acknowledged is given to others.
  */
+import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Random } from '@barnabas/common';
-import { InvariantError } from '@barnabas/common';
+import { InvariantError, TurnBuffer } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
 import { topicIdOf } from './core/index.js';
@@ -18,6 +19,7 @@ type Stream = MessageStream<v1.ShareConsumeRequest, v1.ShareConsumeResponse>;
 export interface ShareSessionParts {
   readonly coordinator: ShareCoordinator;
   readonly random: Random;
+  readonly router: Pick<ClusterRouter, 'environment'>;
   readonly onFault: (fault: InvariantError) => void;
 }
 
@@ -27,8 +29,6 @@ interface Running {
   readonly member: ShareMember;
 }
 
-/** Thin clients take messages of 4 MiB. */
-const MESSAGE_BYTES = 1024 * 1024;
 const RECORD_OVERHEAD_BYTES = 64;
 const MAX_OFFSETS = 10_000;
 
@@ -40,7 +40,10 @@ export class ShareSession implements ShareConsumer {
   /** Acknowledgements that are not answered. */
   #open = 0;
   #hasClientEnded = false;
+  #isFull = false;
   readonly #memberId: string;
+  /** Records of any partitions, for the next message. */
+  readonly #outgoing: TurnBuffer<v1.SharedRecord>;
 
   constructor(
     private readonly stream: Stream,
@@ -49,6 +52,9 @@ export class ShareSession implements ShareConsumer {
   ) {
     const { clientId } = context;
     this.#memberId = `${clientId === '' ? 'consumer' : clientId}-${parts.random.below(2 ** 32).toString(36)}`;
+    this.#outgoing = new TurnBuffer(parts.router.environment.timers, (records) => {
+      if (!stream.write({ response: { $case: 'records', records: { records: [...records] } } })) this.#isFull = true;
+    });
     stream.handle({
       onMessage: (message) => this.#received(message),
       onEnd: () => {
@@ -56,6 +62,7 @@ export class ShareSession implements ShareConsumer {
         this.#endIfDone();
       },
       onDrain: () => {
+        this.#isFull = false;
         if (this.#running !== undefined) this.#running.runner.unblocked(this.#running.member);
       },
       onClose: () => this.#leave(true),
@@ -67,15 +74,13 @@ export class ShareSession implements ShareConsumer {
   send(records: readonly v1.SharedRecord[]): boolean {
     if (this.#isOver) return true;
     this.#started();
-    let isFree = true;
-    for (const part of inMessages(records)) {
-      isFree = this.stream.write({ response: { $case: 'records', records: { records: part } } });
-    }
-    return isFree;
+    for (const record of records) this.#outgoing.add(record, sizeOf(record));
+    return !this.#isFull;
   }
 
   end(error: BarnabasError | undefined): void {
     if (this.#isOver) return;
+    this.#outgoing.flush();
     this.#leave(error !== undefined);
     this.stream.end(error);
   }
@@ -158,6 +163,7 @@ export class ShareSession implements ShareConsumer {
       ...(await runner.acknowledge(groupId, member, { topicId, partition, offsets, type, reason })),
     ];
     const error = refusedOffsets.length === 0 ? undefined : errorToProto(notHeld());
+    this.#outgoing.flush();
     this.stream.write({ response: { $case: 'acknowledged', acknowledged: { correlationId, refusedOffsets, error } } });
   }
 
@@ -175,6 +181,7 @@ export class ShareSession implements ShareConsumer {
   #leave(isBroken: boolean): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#outgoing.clear();
     if (this.#running === undefined) return;
     const { groupId, runner, member } = this.#running;
     runner.leave(groupId, member, isBroken);
@@ -193,19 +200,8 @@ function notHeld(): BarnabasError {
   );
 }
 
-function* inMessages(records: readonly v1.SharedRecord[]): Generator<v1.SharedRecord[]> {
-  let part: v1.SharedRecord[] = [];
-  let bytes = 0;
-  for (const shared of records) {
-    const { key, value, headers } = shared.record ?? v1.ConsumedRecord.create();
-    const size = headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0);
-    bytes += size + (key?.length ?? 0) + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
-    if (part.length > 0 && bytes > MESSAGE_BYTES) {
-      yield part;
-      part = [];
-      bytes = 0;
-    }
-    part.push(shared);
-  }
-  if (part.length > 0) yield part;
+function sizeOf({ record }: v1.SharedRecord): number {
+  let bytes = RECORD_OVERHEAD_BYTES + (record?.key?.length ?? 0) + (record?.value?.length ?? 0);
+  for (const { key, value } of record?.headers ?? []) bytes += key.length + (value?.length ?? 0);
+  return bytes;
 }
