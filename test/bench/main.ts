@@ -19,6 +19,7 @@ import { benchController } from './controller-rows.js';
 import { benchCores } from './cores-rows.js';
 import { benchGroups } from './groups-rows.js';
 import { benchJournal } from './journal-rows.js';
+import { benchKeyed } from './keyed-rows.js';
 import { benchLog } from './log-rows.js';
 import { MiB } from './measure.js';
 import { benchDatacenters, benchMirrors } from './mirrors-rows.js';
@@ -33,6 +34,7 @@ import { benchTenants } from './tenants-rows.js';
 
 /** In the order in which they are measured. */
 const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
+  keyed: benchKeyed,
   log: benchLog,
   cores: benchCores,
   journal: benchJournal,
@@ -48,8 +50,9 @@ const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
   scrape: benchScrape,
   sql: benchSql,
 };
-/** These start clusters or databases of their own, and are measured only where `--only` names them. */
+/** These need Go, or start clusters or databases of their own, and are measured only where `--only` names them. */
 const ON_REQUEST: ReadonlySet<string> = new Set([
+  'keyed',
   'cores',
   'journal',
   'transactions',

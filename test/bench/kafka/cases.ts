@@ -5,6 +5,7 @@ import { cpuSeconds, MiB, residentBytes } from '../measure.js';
 import type { ClientPlan, Consumed, Latency, Produced } from './client.js';
 import type { DriverName } from './drivers.js';
 import { firstAcknowledgement } from './first-record.js';
+import { keyedCase } from './keyed-case.js';
 import { classPath, goReader } from './peers.js';
 import { runClient, sleep } from './processes.js';
 import { format } from './results.js';
@@ -36,6 +37,23 @@ type Servers = Readonly<Record<Server['name'], Server>>;
 export const CASES: Readonly<
   Record<string, { readonly title: string; readonly run: (run: Run, name: string) => Promise<void> }>
 > = {
+  keyed: {
+    title: "Keyed records with a consumer group, Java's client, one broker",
+    run: (run, name) =>
+      keyedCase(run, name, 1, [
+        { partitions: 100, bytes: KiB, rate: 0 },
+        { partitions: 100, bytes: 200, rate: 0 },
+        { partitions: 1000, bytes: KiB, rate: 5000 },
+      ]),
+  },
+  'keyed-rf3': {
+    title: "Keyed records with a consumer group, Java's client, three brokers, RF 3",
+    run: (run, name) =>
+      keyedCase(run, name, 3, [
+        { partitions: 100, bytes: KiB, rate: 0 },
+        { partitions: 100, bytes: KiB, rate: 5000 },
+      ]),
+  },
   'produce-100': {
     title: 'Produce 100-byte records, one partition, RF 1',
     run: (run, name) => produceCase(run, name, 100, 1),

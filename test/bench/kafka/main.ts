@@ -1,9 +1,9 @@
 /**
  * Measures Barnabas beside Apache Kafka on this machine, in turns, and prints a table with their ratios.
  *
- *   npm run bench:kafka -- [--quick] [--only produce-100,produce-1k,produce-rf3,consume,latency,start] [--rounds 3]
+ *   npm run bench:kafka -- [--quick] [--only keyed,keyed-rf3,produce-100,produce-1k,produce-rf3,consume,latency,start] [--rounds 3]
  *
- * Needs Java 17, Maven and Go; takes some 40 quiet minutes. `--quick` only shows that it runs. `--out FILE` keeps the
+ * Needs Java 17, Maven and Go; takes some 50 quiet minutes. `--quick` only shows that it runs. `--out FILE` keeps the
  * table. Exit: 0 all measured, 1 some failed.
  */
 import fs from 'node:fs';

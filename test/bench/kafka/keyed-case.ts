@@ -1,0 +1,107 @@
+/**
+ * Keyed records over many partitions, from Kafka's Java producer to its consumer (Keyed.java). Kafka keeps its default
+ * and never syncs; Barnabas syncs every write. The servers run one after the other, because six brokers would not fit.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { program, repository } from '../../support/node-process.js';
+import { reservePorts } from '../../support/ports.js';
+import type { Run } from './cases.js';
+import { classPath, log4jFile } from './peers.js';
+import { runClient, ServerProcess } from './processes.js';
+import type { Variant } from './results.js';
+import { KafkaServer } from './servers.js';
+
+/** `rate` is in records per second; 0 means full speed. */
+export interface KeyedLoad {
+  readonly partitions: number;
+  readonly bytes: number;
+  readonly rate: number;
+}
+
+interface Brokers {
+  readonly bootstrap: string;
+  stop(): Promise<unknown>;
+}
+
+export async function keyedCase(run: Run, name: string, brokers: number, loads: readonly KeyedLoad[]): Promise<void> {
+  const { results, rounds, isQuick } = run;
+  for (const server of ['kafka', 'barnabas'] as const) {
+    const directory = path.join(run.directory, name, server);
+    fs.mkdirSync(directory, { recursive: true });
+    const cluster = await (server === 'kafka' ? startKafka : startBarnabas)(directory, brokers);
+    try {
+      for (const [index, load] of loads.entries()) {
+        const group = `${load.partitions} partitions, ${load.bytes} B, ${load.rate === 0 ? 'full speed' : `${load.rate}/s`}`;
+        const label = `${server === 'kafka' ? 'Kafka' : 'Barnabas'}, ${group}`;
+        const variant: Variant = { server, label, group, client: 'java', isReference: server === 'barnabas' };
+        // Round 0 warms the server up.
+        for (let round = index === 0 && !isQuick ? 0 : 1; round <= rounds; round++) {
+          const numbers = [load.partitions, brokers, load.bytes, load.rate, ...(isQuick ? [1, 2] : [5, 6])];
+          const output = await runJava(directory, [
+            cluster.bootstrap,
+            `keyed-${index}-${round}`,
+            ...numbers.map(String),
+          ]);
+          console.error(`  round ${round}  ${label}: ${output.trim()}`);
+          if (round === 0) continue;
+          const { written, read, p50, p99 } = JSON.parse(output) as Record<'written' | 'read' | 'p50' | 'p99', number>;
+          const [unit, figures] = load.rate === 0 ? ['records/s', { written, read }] : ['ms', { p50, p99 }];
+          for (const [what, value] of Object.entries(figures)) results.add(name, variant, { what, unit, value });
+        }
+      }
+    } finally {
+      await cluster.stop();
+    }
+    await runClient('sync', ['-f', directory], path.join(directory, 'clients.log'));
+  }
+}
+
+function runJava(directory: string, args: readonly string[]): Promise<string> {
+  const logging = [`-Dlog4j2.configurationFile=${log4jFile}`, `-Dbench.log=${path.join(directory, 'keyed.log')}`];
+  const source = path.join(repository, 'test/bench/kafka/Keyed.java');
+  return runClient(
+    'java',
+    ['-Xmx1g', ...logging, '-cp', classPath, source, ...args],
+    path.join(directory, 'clients.log'),
+  );
+}
+
+async function startKafka(directory: string, brokers: number): Promise<Brokers> {
+  const server = new KafkaServer(directory, brokers);
+  await server.launch();
+  await server.serving();
+  return server;
+}
+
+/** One process for each broker, with Kafka's port. The first also runs the controller. */
+async function startBarnabas(directory: string, brokers: number): Promise<Brokers> {
+  const [controllerPort, ...kafkaPorts] = await reservePorts(1 + brokers);
+  const processes = kafkaPorts.map((port, index) => {
+    const id = `${index + 1}`;
+    const roles = index === 0 ? ['--role', 'controller', '--controller-port', `${controllerPort}`] : [];
+    const settings = [
+      `controller.quorum.voters=1@127.0.0.1:${controllerPort}`,
+      `kafka.listener=PLAINTEXT://127.0.0.1:${port}`,
+    ];
+    const node = ['--node-id', id, '--data-dir', path.join(directory, id), '--broker-port', '0', '--http-port', '0'];
+    const args = [
+      'start',
+      '--json',
+      '--role',
+      'broker',
+      ...roles,
+      ...node,
+      ...settings.flatMap((one) => ['--set', one]),
+    ];
+    return new ServerProcess(process.execPath, [program, ...args], {
+      log: path.join(directory, `${id}.out`),
+      ready: '"ready":true',
+    });
+  });
+  await Promise.all(processes.map(({ ready }) => ready));
+  const stop = async (): Promise<void> => {
+    for (const each of processes.reverse()) await each.stop();
+  };
+  return { bootstrap: kafkaPorts.map((port) => `127.0.0.1:${port}`).join(','), stop };
+}
