@@ -20,6 +20,7 @@ import {
   validateProducerBatch,
 } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
+import { BatchMemory } from './batch-memory.js';
 import { conformBatches, isStampedWaiting, stampWaiting } from './conform-batches.js';
 import { checkCondition } from './key-index/append-condition.js';
 import type { ConditionView } from './key-index/append-condition.js';
@@ -28,6 +29,9 @@ import type { LogState } from './log-state.js';
 import { outcomeOf } from './log-transactions.js';
 import type { ProducedBatch } from './producer-states.js';
 import type { LeaderAppendOptions, TransactionalProducer } from './types.js';
+
+const leaderMemory = new BatchMemory();
+const followerMemory = new BatchMemory();
 
 export interface PlannedBatch {
   /** As stored, with final offsets. */
@@ -80,7 +84,7 @@ export function planLeaderAppend(
   if (options.condition !== undefined) checkCondition(options.condition, view());
   const logAppendTime = isAppendTime ? options.now : -1;
   // Batches that were encoded again are in a new buffer, which only this log holds: they need no copy either.
-  const stored = options.handedOver === true || conforming !== batches ? conforming : copyOf(conforming);
+  const stored = options.handedOver === true || conforming !== batches ? conforming : leaderMemory.copyOf(conforming);
   const assigned = assignOffsets(headers, stored, state.logEndOffset, options.leaderEpoch, logAppendTime);
   return { kind: 'append', batches: assigned, logAppendTime };
 }
@@ -98,7 +102,7 @@ function planMirrorAppend(
     if (baseOffset !== expected) throw outOfPlace('mirrored', baseOffset, expected);
     expected = lastOffset + 1;
   }
-  const stored = handedOver || batches !== given ? batches : copyOf(batches);
+  const stored = handedOver || batches !== given ? batches : leaderMemory.copyOf(batches);
   return { kind: 'append', batches: assignOffsets(headers, stored, logEndOffset, leaderEpoch, -1), logAppendTime: -1 };
 }
 
@@ -127,7 +131,7 @@ export function planFollowerAppend(state: LogState, batches: Buffer, handedOver:
     latestEpoch = header.partitionLeaderEpoch;
     expected = header.lastOffset + 1;
   }
-  return slicesOf(handedOver ? batches : copyOf(batches), headers);
+  return slicesOf(handedOver ? batches : followerMemory.copyOf(batches), headers);
 }
 
 function readAll(batches: Buffer, maxBatchBytes: number | undefined): BatchHeader[] {
@@ -324,13 +328,6 @@ function patchedHeader(
   const assigned = { ...header, baseOffset, partitionLeaderEpoch, lastOffset };
   if (logAppendTime === -1) return assigned;
   return { ...assigned, timestampType: 'LogAppendTime', maxTimestamp: logAppendTime };
-}
-
-/** Memory of its own, so that a cached batch does not keep a whole received message alive. */
-function copyOf(batches: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(batches.length);
-  copy.set(batches);
-  return copy;
 }
 
 function slicesOf(stored: Buffer, headers: readonly BatchHeader[]): PlannedBatch[] {

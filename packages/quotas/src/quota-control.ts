@@ -139,7 +139,8 @@ export class QuotaControl {
    * Waits until the caller is within its quotas, and takes what the call brings; returns for how long. It is taken before
    * the wait: calls that come meanwhile wait for this one too.
    */
-  async #turn(name: string, request: unknown, { caller, signal, timeoutMs = Infinity }: CallContext): Promise<number> {
+  async #turn(name: string, request: unknown, context: CallContext): Promise<number> {
+    const { caller, timeoutMs = Infinity } = context;
     const quotas = this.#quotas;
     const isProducing = BYTE_RATES.has(name) && quotas.has(caller, 'producer_byte_rate');
     const keys: CallerQuotaKey[] = isProducing ? ['producer_byte_rate', 'request_percentage'] : ['request_percentage'];
@@ -147,6 +148,8 @@ export class QuotaControl {
     const bytes = isProducing || waitMs > 0 ? estimateBytes(request) : 0;
     if (isProducing) quotas.take(caller, 'producer_byte_rate', bytes);
     if (waitMs === 0) return 0;
+    // The context creates its signal on first use, which is costly.
+    const { signal } = context;
     const { timeoutMs: asked = 0 } = request as { readonly timeoutMs?: number };
     const limitMs = Math.min(timeoutMs, asked > 0 ? asked : DEFAULT_TIMEOUT_MS);
     const debt = { waitMs: () => quotas.waitMs(caller, keys), now: () => this.#options.clock.monotonic() };

@@ -294,6 +294,7 @@ describe.each([
     await settled();
     log.takeAway(1, 'KAFKA_STORAGE_ERROR');
     log.write(0, 'beside');
+    await settled();
     expect(all.heard).toEqual(['1 KAFKA_STORAGE_ERROR', '0:beside']);
     expect([all.closed, one.closed]).toEqual([undefined, 'KAFKA_STORAGE_ERROR']);
   });
@@ -330,9 +331,20 @@ describe('resuming', () => {
     const first = await connect({});
     expect(Object.fromEntries(first.offsets)).toEqual({ 0: 2, 1: 1 });
     log.write(0, 'seen');
+    await settled();
     const positions = first.disconnect();
     for (const partition of [0, 1]) log.write(partition, 'gap');
     expect((await connect({ positions })).heard).toEqual(['0:gap', '1:gap']);
+  });
+
+  test('records of several partitions share a message, and unsent ones are not skipped by a resume', async () => {
+    const first = await connect({});
+    const before = first.messages;
+    for (const partition of [0, 1]) log.write(partition, 'together');
+    await settled();
+    expect([first.heard, first.messages - before]).toEqual([['0:together', '1:together'], 1]);
+    log.write(0, 'unsent');
+    expect((await connect({ positions: first.disconnect() })).heard).toEqual(['0:unsent']);
   });
 
   test('a partition that had no leader, and so no position, is resumed from the time of the first call', async () => {
@@ -349,6 +361,7 @@ describe('resuming', () => {
     const first = await connect({});
     log.addPartition();
     log.write(2, 'during');
+    await settled();
     expect(first.heard).toEqual(['2:during']);
     const positions = first.disconnect();
     log.addPartition();

@@ -338,7 +338,9 @@ export class ConsumeStream {
       reading.isNamed = outage !== undefined;
       partitions.push({ partition: reading.partition, error: outage && errorToProto(outage) });
     }
-    if (partitions.length > 0) this.#send([], partitions);
+    if (partitions.length === 0) return;
+    this.#outgoing.flush();
+    this.#send([], partitions);
   }
 
   #outageOf({ partition, isDone, failure, failures }: Reading): BarnabasError | undefined {

@@ -1,6 +1,7 @@
 /**
  * The records of one caller on their way to leaders, with one level of acks: a queue of batches for each partition.
- * A batch that waits for its leader goes on taking records.
+ * A partition's batch keeps taking records while its previous batch is unsettled, unless it is full. That makes batches
+ * larger under load, and adds no delay when the partition is idle.
  *
  * A caller keeps its queues while anything is unsettled in them: records in other queues could overtake those.
  * With acks ALL batches carry a producer id and sequences, so that retries write nothing twice. Queues outlive their
@@ -29,6 +30,7 @@ export interface CallerQueuesParts {
   readonly dispatcher: ProduceDispatcher;
   readonly isIdempotent: boolean;
   readonly settings: BatchSettings;
+  /** Makes a batch due after linger.ms, or after MAX_HOLD_MS if that is 0. */
   readonly linger: LingerQueue<RecordBatch>;
   /** Shared by all callers. */
   readonly sticky: StickyTopics;
@@ -38,11 +40,20 @@ export interface CallerQueuesParts {
   readonly onIdle: (queues: CallerQueues) => void;
 }
 
+/** A batch waits this long at most for the previous one, so that a stalled partition still reports its errors. */
+export const MAX_HOLD_MS = 50;
+
 /** A batch begins with room for as much as the one before it took, and at least this. */
 const MIN_BUFFER_BYTES = 512;
 
+/** Small buffers come from Node's pool: a buffer of its own costs more than building a small batch. */
+const grow = (buffer: Buffer, neededBytes: number): Buffer =>
+  Buffer.allocUnsafe(Math.max(neededBytes, 2 * buffer.length));
+
 class RecordQueue extends ProducerPartition<RecordBatch> {
   lastBatchBytes = 0;
+  /** Its batches that are not settled, including the open one. */
+  unsettled = 0;
   /** The leader has refused this batch for want of replicas, while it held an earlier one. */
   heldUp: { readonly batch: RecordBatch; readonly error: BarnabasError } | undefined;
 
@@ -135,9 +146,9 @@ export class CallerQueues {
 
   #open(queue: RecordQueue, batch: RecordBatch): void {
     const { settings, dispatcher, linger } = this.#parts;
-    this.#began(batch);
+    this.#began(queue, batch);
     queue.open = batch;
-    if (settings.lingerMs === 0) makeDue(queue, dispatcher);
+    if (settings.lingerMs === 0 && queue.unsettled === 1) makeDue(queue, dispatcher);
     else linger.add(queue, batch);
   }
 
@@ -145,11 +156,11 @@ export class CallerQueues {
     const { settings, router, isIdempotent } = this.#parts;
     const { batchSize, compression, deliveryTimeoutMs } = settings;
     const createdMs = router.environment.clock.monotonic();
-    const buffer = Buffer.allocUnsafeSlow(Math.max(MIN_BUFFER_BYTES, queue.lastBatchBytes));
+    const buffer = Buffer.allocUnsafe(Math.max(MIN_BUFFER_BYTES, queue.lastBatchBytes));
     return new RecordBatch({
       partition: queue.partition,
       sticky,
-      builder: { compression, maxBytes: batchSize, maxBatchBytes, limitName },
+      builder: { compression, maxBytes: batchSize, maxBatchBytes, limitName, grow },
       buffer,
       isIdempotent,
       createdMs,
@@ -157,7 +168,7 @@ export class CallerQueues {
       onSettled: (batch, outcome) => {
         queue.lastBatchBytes = Math.min(batchSize, batch.sizeInBytes);
         if (outcome instanceof BarnabasError) this.#failed(queue, batch, outcome);
-        this.#ended(batch);
+        this.#ended(queue, batch);
       },
     });
   }
@@ -186,8 +197,8 @@ export class CallerQueues {
       retries: Number.POSITIVE_INFINITY,
       tellsOfDisks: true,
       onSplit: (batch, parts) => {
-        for (const part of parts) this.#began(part);
-        this.#ended(batch);
+        for (const part of parts) this.#began(queue, part);
+        this.#ended(queue, batch);
       },
     });
     queues.byPartition.set(partition, queue);
@@ -195,13 +206,16 @@ export class CallerQueues {
     return queue;
   }
 
-  #began(batch: RecordBatch): void {
+  #began(queue: RecordQueue, batch: RecordBatch): void {
+    queue.unsettled += 1;
     this.#unsettled += 1;
     this.#parts.unsettled.add(batch);
     batch.sticky.began(batch.partition);
   }
 
-  #ended(batch: RecordBatch): void {
+  #ended(queue: RecordQueue, batch: RecordBatch): void {
+    queue.unsettled -= 1;
+    if (queue.unsettled === 1 && this.#parts.settings.lingerMs === 0) makeDue(queue, this.#parts.dispatcher);
     this.#parts.unsettled.delete(batch);
     batch.sticky.ended(batch.partition);
     this.#settled();

@@ -15,7 +15,7 @@ import type { Receipt, WriteTerms } from '@barnabas/log-service';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
-import { CallerQueues, makeDue } from './caller-queues.js';
+import { CallerQueues, makeDue, MAX_HOLD_MS } from './caller-queues.js';
 import type { BatchSettings } from './caller-queues.js';
 import type { RecordBatch } from './record-batch.js';
 import { RecordOutcomes } from './record-outcomes.js';
@@ -95,7 +95,7 @@ export class RecordQueues {
         sticky: this.#sticky,
         unsettled: this.#unsettled,
         isIdempotent: acks === v1.Acks.ALL,
-        linger: new LingerQueue<RecordBatch>(settings.lingerMs, router.environment, (queue) =>
+        linger: new LingerQueue<RecordBatch>(settings.lingerMs || MAX_HOLD_MS, router.environment, (queue) =>
           makeDue(queue, dispatcher),
         ),
       };
