@@ -19,8 +19,10 @@ const EDGE_LIST = '^packages\\/node\\/src\\/edges\\.ts$';
  */
 const core = {
   'packages/common': [],
-  'packages/protocol': ['packages/common'],
-  'packages/store': ['packages/common', 'packages/protocol'],
+  'packages/s3': ['packages/common'],
+  // s3 only for the earlier import path @barnabas/protocol/s3.
+  'packages/protocol': ['packages/common', 'packages/s3'],
+  'packages/store': ['packages/common', 'packages/protocol', 'packages/s3'],
   'packages/rpc': ['packages/common', 'packages/protocol'],
   'packages/raft/src/core': ['packages/common'],
   'packages/raft': ['packages/raft/src/core', 'packages/common', 'packages/protocol', 'packages/store', 'packages/rpc'],
@@ -135,7 +137,7 @@ const edges = {
     'packages/streams',
   ],
   'packages/connect': ['packages/client', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/schemas'],
-  'packages/connectors': ['packages/connect', 'packages/protocol'],
+  'packages/connectors': ['packages/connect', 'packages/protocol', 'packages/s3'],
   'packages/operator/src/core': ['packages/state/src/core'],
   'packages/operator': ['packages/state', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/auth'],
 };
@@ -250,6 +252,12 @@ module.exports = {
       severity: 'error',
       from: { pathNot: '^packages\\/store\\/' },
       to: { path: 'node_modules\\/(level|classic-level|memory-level|abstract-level)\\/' },
+    },
+    {
+      name: 'only-s3-imports-the-aws-sdk',
+      severity: 'error',
+      from: { pathNot: '^packages\\/s3\\/' },
+      to: { path: 'node_modules\\/@(aws-sdk|smithy)\\/' },
     },
     {
       name: 'only-rpc-imports-grpc',

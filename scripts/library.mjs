@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 /** Loaded with the first batch that takes them: a platform without one of these has the rest. */
 const ON_DEMAND = new Set(['snappy', 'lz4-napi', '@bokuweb/zstd-wasm']);
-/** Loaded only to make certificates, which no export of a library does. */
-const LEFT_OUT = new Set(['asn1js', 'pkijs']);
+/** Loaded only to reach a bucket, which no export of a library does. */
+const LEFT_OUT = new Set(['@aws-sdk/client-s3', '@aws-sdk/lib-storage']);
 const SPECIFIER = /(?:\brequire(?:\.resolve)?\(|\bfrom\s*|\bimport\(|\bimport\s+)\s*["']([\w@./-]+)["']/g;
 
 const readJson = (...parts) => JSON.parse(fs.readFileSync(path.join(root, ...parts), 'utf8'));

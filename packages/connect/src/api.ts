@@ -188,6 +188,8 @@ export interface Connector {
   readonly type: 'source' | 'sink';
   readonly version: string;
   readonly config: readonly ConfigKey[];
+  /** Matches keys that the connector reads but `config` cannot list, such as one per table. Others are reported as unknown. */
+  readonly dynamicKeys?: RegExp;
   /** Divides the work into at most maxTasks tasks. Gets the configuration with defaults filled in. */
   taskConfigs(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]>;
   createTask(): SourceTask | SinkTask;

@@ -9,7 +9,7 @@ import { brokerConfig, createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
 import { present } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
-import { ConfigError, formatAddress, isLoopback } from '@barnabas/common/config';
+import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address, ConfigLayer, Listener } from '@barnabas/common/config';
 import {
   OtlpTracer,
@@ -29,7 +29,6 @@ import type * as KafkaSource from '@barnabas/kafka-source';
 import { LocalNetwork, NODE_HEADERS, createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
-import { openObjectStore } from '@barnabas/store';
 import type { ObjectStore } from '@barnabas/store';
 import { CliError } from '@barnabas/common/exit';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
@@ -48,6 +47,7 @@ import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { NodeSecurity } from './node-security.js';
 import { releaseRoom, reserveRoom } from './reserved-room.js';
+import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';
 import type { ListenerSetup, RoleSetup } from './role-runner.js';
 import { ROLES } from './role-set.js';
@@ -461,7 +461,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
         kafkaLink,
-        ...remoteStoreOf(own, encryption),
+        ...remoteStoreOf(own, encryption, environment.logger),
       })),
     aliases: (own['advertised.listeners'] ?? []).map(formatAddress),
   };
@@ -477,27 +477,13 @@ function brokersSetup(brokers: MachineBrokers): RoleSetup {
   return { name: 'broker', listen: [], elsewhere, portSetting: '--broker-port', create: () => brokers, aliases: [] };
 }
 
-/** A request to the remote store may take so long: a segment has up to 64 MiB. */
-const REMOTE_TIMEOUT_MS = 60_000;
-
-function remoteStoreOf(config: BrokerConfig, encryption: NodeEncryption): { readonly objects?: ObjectStore } {
-  const location = config['remote.log.storage.location'];
-  if (location === null) return {};
-  const endpoint = config['remote.log.storage.endpoint'];
-  try {
-    const objects = openObjectStore({
-      location,
-      region: config['remote.log.storage.region'],
-      ...(endpoint === null ? {} : { endpoint }),
-      timeoutMs: REMOTE_TIMEOUT_MS,
-      environment: process.env,
-    });
-    return { objects: encryption.objects(objects) };
-  } catch (error) {
-    const key = 'remote.log.storage.location';
-    const allowed = 's3://bucket/prefix with credentials in the environment, or a folder';
-    throw new ConfigError({ key, value: location, allowed, text: `${key}: ${(error as Error).message}` });
-  }
+function remoteStoreOf(
+  config: BrokerConfig,
+  encryption: NodeEncryption,
+  logger: Logger,
+): { readonly objects?: ObjectStore } {
+  const objects = openRemoteStore(config, logger);
+  return objects === undefined ? {} : { objects: encryption.objects(objects) };
 }
 
 function gatewaySetup(parts: NodeParts): RoleSetup {

@@ -20,7 +20,7 @@ export * from './offset-reset.js';
 export * from './consumer-protocol.js';
 export * from './record-json.js';
 export * from './request-producers.js';
-export * from './retry-after.js';
+export * from '@barnabas/common/retry-after';
 export { TopicPattern } from './topic-pattern.js';
 export * from './compression/index.js';
 export * from './record-batch/index.js';

@@ -186,13 +186,21 @@ export const brokerConfig = defineConfig(
     }),
     'remote.log.storage.location': key(string(), {
       default: null,
-      doc: 'Where segments of topics with remote.storage.enable go: s3://bucket/prefix, or a folder that all brokers share. Credentials of a bucket are in the environment, as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.',
+      doc: 'Where segments of topics with remote.storage.enable go: s3://bucket/prefix, or a folder that all brokers share. Credentials come from the AWS SDK’s default chain: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or an IAM role.',
     }),
     'remote.log.storage.endpoint': key(string({ pattern: /^https?:\/\/.+/, allowed: 'an http or https address' }), {
       default: null,
-      doc: 'Of a store with S3’s interface that is not Amazon’s.',
+      doc: 'The endpoint of an S3-compatible store other than Amazon S3.',
     }),
     'remote.log.storage.region': key(string(), { default: 'us-east-1', doc: 'The region of the bucket.' }),
+    'remote.log.storage.sse': key(enumeration(['AES256', 'aws:kms', 'aws:kms:dsse']), {
+      default: null,
+      doc: 'Server-side encryption of uploaded segments. Default: the bucket’s own setting.',
+    }),
+    'remote.log.storage.sse.kms.key.id': key(string(), {
+      default: null,
+      doc: 'The ID, ARN or alias of the KMS key that encrypts uploaded segments. Implies remote.log.storage.sse=aws:kms.',
+    }),
     'remote.log.manager.task.interval.ms': key(long({ min: 1 }), {
       default: 30_000,
       doc: 'How often closed segments are copied to the remote store, and local.retention.ms and local.retention.bytes applied.',

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { AwsClient } from 'aws4fetch';
+import { S3Bucket } from '@barnabas/s3';
 import { reservePort } from '../../support/ports.js';
 import { repository } from '../../support/node-process.js';
 import { installPackages } from './postgres-server.js';
@@ -51,8 +51,6 @@ const MOTO = ['moto', 'flask', 'flask-cors', 'PyYAML', 'py-partiql-parser'];
 
 /** moto, a stand-in for Amazon's services that keeps buckets in its memory. From PyPI, once. */
 export class S3Server {
-  readonly #aws = new AwsClient({ accessKeyId: 'key', secretAccessKey: 'secret', service: 's3', region: 'us-east-1' });
-
   private constructor(
     private readonly child: ChildProcess,
     readonly url: string,
@@ -80,25 +78,23 @@ export class S3Server {
   }
 
   async createBucket(bucket: string): Promise<void> {
-    const { status } = await this.#aws.fetch(`${this.url}/${bucket}`, { method: 'PUT' });
-    if (status !== 200) throw new Error(`the bucket ${bucket} was answered with ${status}`);
+    await this.#bucket(bucket).send({ method: 'PUT' });
   }
 
-  /** The names of all objects whose name begins so. */
+  /** The names of all objects with this prefix. */
   async list(bucket: string, prefix: string): Promise<string[]> {
-    const names: string[] = [];
-    for (let more = ''; ; ) {
-      const query = `list-type=2&prefix=${encodeURIComponent(prefix)}${more}`;
-      const text = await (await this.#aws.fetch(`${this.url}/${bucket}?${query}`)).text();
-      names.push(...[...text.matchAll(/<Key>([^<]*)/g)].map(([, name = '']) => name));
-      const token = /<NextContinuationToken>([^<]*)/.exec(text)?.[1];
-      if (token === undefined) return names;
-      more = `&continuation-token=${encodeURIComponent(token)}`;
-    }
+    return (await this.#bucket(bucket).list(prefix)).map(({ name }) => name);
   }
 
   async get(bucket: string, name: string): Promise<ArrayBuffer> {
-    return (await this.#aws.fetch(`${this.url}/${bucket}/${name}`)).arrayBuffer();
+    const body = await this.#bucket(bucket).get(name);
+    if (body === undefined) throw new Error(`s3://${bucket}/${name} does not exist`);
+    return new Uint8Array(body).buffer;
+  }
+
+  #bucket(bucket: string): S3Bucket {
+    const keys = { accessKeyId: 'key', secretAccessKey: 'secret' };
+    return new S3Bucket({ bucket, region: 'us-east-1', endpoint: this.url, timeoutMs: 120_000, ...keys });
   }
 
   /** Out of reach for a while: requests wait, and some end by their time limit. */

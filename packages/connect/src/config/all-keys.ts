@@ -6,13 +6,24 @@ import { commonKeys } from './connector-keys.js';
 import { topicGroupKeys } from './topic-creation.js';
 
 export function allKeys(
-  { type, config: own }: Pick<Connector, 'type' | 'config'>,
+  { type, config: own, dynamicKeys }: Pick<Connector, 'type' | 'config' | 'dynamicKeys'>,
   config: ConnectorConfig,
 ): readonly ConfigKey[] {
   return [
     ...commonKeys(type),
     ...(type === 'source' ? topicGroupKeys(config) : []),
     ...own,
+    ...Object.keys(config)
+      .filter((name) => dynamicKeys?.test(name) === true && !own.some((one) => one.name === name))
+      .map(
+        (name): ConfigKey => ({
+          name,
+          type: 'string',
+          default: '',
+          importance: 'low',
+          documentation: 'Passed to the connector.',
+        }),
+      ),
     ...['key', 'value', 'header'].flatMap((use) => converterKeys(use, config)),
     ...overrideKeys(config),
   ];

@@ -20,6 +20,7 @@ import { KEYS } from './model.js';
 import type { ConnectorTable, StatusTable, StoredConnector, StoredPlan, StoredTasks } from './model.js';
 import { makePlan, taskId } from './plan.js';
 import type { Plugins } from './plugins.js';
+import { unusedKeys } from './validation.js';
 
 export interface LeaderParts {
   readonly members: Members;
@@ -109,6 +110,14 @@ export class Leader {
       const { connector } = plugins.get(properties['connector.class'] ?? '');
       const keys = allKeys(connector, properties);
       const config = withDefaults(keys, await resolveSecrets(properties, settings.providers));
+      const unused = unusedKeys(keys, properties);
+      if (unused.length > 0) {
+        this.parts.logger.warn('Unknown connector settings have no effect', {
+          action: 'correct or remove them; "barnabas explain CLASS" lists the keys of a connector',
+          connector: name,
+          keys: unused,
+        });
+      }
       const references = await referencesIn(properties, settings.providers);
       redact = redactor(keys, config, references);
       const most = new ConfigReader(keys, config).number('tasks.max');

@@ -1,5 +1,5 @@
 /** Everything that is wrong with a connector's configuration, at once. */
-import type { ConnectorConfig } from '../api.js';
+import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
 import { checkKeys } from '../config/keys.js';
 import type { KeyReport } from '../config/keys.js';
@@ -61,6 +61,15 @@ export async function validate(
     text: config[key.name] ?? text,
     errors: errors.map(redact),
   }));
+}
+
+/** These prefixes hold the keys of clients, of the worker's default converters, and of topic creation groups. */
+const OPEN_PREFIXES = /^(topic\.creation|(producer|consumer|admin)\.override|(key|value|header)\.converter)\./;
+
+/** The keys of a configuration that nothing reads. As in Kafka Connect they are accepted, so they must be reported. */
+export function unusedKeys(keys: readonly ConfigKey[], config: ConnectorConfig): readonly string[] {
+  const known = new Set([...keys, ...transformKeys(config)].map(({ name }) => name));
+  return Object.keys(config).filter((name) => !known.has(name) && !OPEN_PREFIXES.test(name));
 }
 
 function converterProblem(name: string, className: string): string | undefined {

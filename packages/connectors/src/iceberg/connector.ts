@@ -5,14 +5,14 @@ import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
 import { Settings, atLeast, oneOf, sameForAll } from '../shared/settings.js';
 import { RestCatalog } from './catalog.js';
-import { LocatedFiles } from './files.js';
+import { locatedFiles } from './files.js';
 import { offsetsProperty } from './offsets.js';
 import { parsePartitionBy } from './partitions.js';
 import { routesOf } from './routes.js';
+import { CATALOG, s3Keys } from './s3-properties.js';
 import { IcebergSinkTask } from './sink.js';
 import type { IcebergOptions } from './sink.js';
 
-const CATALOG = 'iceberg.catalog.';
 const TIMEOUT = `${CATALOG}rest.client.socket-timeout-ms`;
 const FILE_SIZE = 'iceberg.tables.write-props.write.target-file-size-bytes';
 /** As Iceberg's `commit.manifest.min-count-to-merge`. */
@@ -152,44 +152,9 @@ const catalogKeys: readonly ConfigKey[] = [
     documentation: 'How long one request to the catalog or the store may take.',
     validate: atLeast(1),
   },
-  {
-    name: `${CATALOG}s3.endpoint`,
-    type: 'string',
-    default: '',
-    importance: 'medium',
-    documentation: "The address of a store other than Amazon's, if the catalog does not tell it.",
-  },
-  {
-    name: `${CATALOG}client.region`,
-    type: 'string',
-    default: '',
-    importance: 'medium',
-    documentation: "The bucket's region. By default it is the catalog's, AWS_REGION, or us-east-1.",
-  },
-  {
-    name: `${CATALOG}s3.access-key-id`,
-    type: 'string',
-    default: '',
-    importance: 'medium',
-    documentation: 'The access key. By default the catalog lends one, or it is AWS_ACCESS_KEY_ID.',
-  },
-  {
-    name: `${CATALOG}s3.secret-access-key`,
-    type: 'password',
-    default: '',
-    importance: 'medium',
-    documentation: 'The secret of the access key.',
-  },
-  {
-    name: `${CATALOG}s3.session-token`,
-    type: 'password',
-    default: '',
-    importance: 'low',
-    documentation: 'The session token of the access key, if it has one.',
-  },
 ];
 
-export const icebergKeys: readonly ConfigKey[] = [...tableKeys, ...catalogKeys];
+export const icebergKeys: readonly ConfigKey[] = [...tableKeys, ...catalogKeys, ...s3Keys];
 
 async function icebergOptions(config: ConnectorConfig, context: RetryContext): Promise<IcebergOptions> {
   const settings = new Settings(icebergKeys, config);
@@ -209,7 +174,7 @@ async function icebergOptions(config: ConnectorConfig, context: RetryContext): P
   return {
     ...routesOf(tables, config),
     catalog: await RestCatalog.connect({ ...retry, uri, properties, timeoutMs, fetch }),
-    files: (given) => new LocatedFiles(given, { ...retry, timeoutMs }),
+    files: locatedFiles({ ...retry, timeoutMs }),
     offsetsProperty: offsetsProperty(settings.config.name ?? 'barnabas'),
     createsTables: settings.boolean('iceberg.tables.auto-create-enabled'),
     evolvesSchemas: settings.boolean('iceberg.tables.evolve-schema-enabled'),
@@ -227,6 +192,8 @@ export const icebergSink: Connector = {
   type: 'sink',
   version: '0.1.0',
   config: icebergKeys,
+  dynamicKeys:
+    /^iceberg\.(table\..+\.route-regex|catalog\.(header\..+|s3\.write\.tags\..+|s3\.region|scope|prefix|oauth2-server-uri))$/,
   taskConfigs: sameForAll,
   createTask: () => new IcebergSinkTask(icebergOptions),
 };

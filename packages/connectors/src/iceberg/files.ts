@@ -4,20 +4,35 @@ import { S3Store } from '../objects/s3.js';
 import { FolderStore } from '../objects/store.js';
 import type { ObjectStore } from '../objects/store.js';
 import type { RetryOptions } from '../shared/retry.js';
+import { bucketOptions } from './s3-properties.js';
+import type { FileProperties } from './s3-properties.js';
 
 export interface Files {
   write(location: string, body: Buffer): Promise<void>;
   read(location: string): Promise<Buffer>;
 }
 
-/** Iceberg's names, such as `s3.endpoint`: of the connector's configuration, and what the catalog gives for a table. */
-export type FileProperties = Readonly<Record<string, string>>;
+/** Vended credentials change, and each set needs a client of its own. */
+const MAX_CLIENTS = 32;
 
-export class LocatedFiles implements Files {
-  constructor(
-    private readonly properties: FileProperties,
-    private readonly retry: RetryOptions & { readonly timeoutMs: number },
-  ) {}
+/** Files for the properties of a table. Equal properties share a client, so that its credentials are cached and renewed. */
+export function locatedFiles(
+  retry: RetryOptions & { readonly timeoutMs: number },
+): (properties: FileProperties) => Files {
+  const stores = new Map<string, ObjectStore>();
+  return (properties) =>
+    new LocatedFiles((bucket) => {
+      const options = bucketOptions(bucket, properties);
+      const id = JSON.stringify(options);
+      if (!stores.has(id) && stores.size >= MAX_CLIENTS) stores.clear();
+      const store = stores.get(id) ?? new S3Store({ ...retry, ...options });
+      stores.set(id, store);
+      return store;
+    });
+}
+
+class LocatedFiles implements Files {
+  constructor(private readonly storeOf: (bucket: string) => ObjectStore) {}
 
   async write(location: string, body: Buffer): Promise<void> {
     const { store, name } = this.#find(location);
@@ -33,33 +48,9 @@ export class LocatedFiles implements Files {
 
   #find(location: string): { readonly store: ObjectStore; readonly name: string } {
     const [, scheme, bucket = '', name = ''] = /^(\w+):\/\/([^/]+)\/(.+)$/.exec(location) ?? [];
-    if (scheme !== undefined && ['s3', 's3a', 's3n'].includes(scheme)) return { store: this.#bucket(bucket), name };
+    if (scheme !== undefined && ['s3', 's3a', 's3n'].includes(scheme)) return { store: this.storeOf(bucket), name };
     if (location.startsWith('/')) return { store: new FolderStore('/'), name: location };
     if (location.startsWith('file:')) return { store: new FolderStore('/'), name: fileURLToPath(location) };
     throw new Error(`the table is at ${location}; only s3:// and file:// are supported`);
-  }
-
-  #bucket(bucket: string): ObjectStore {
-    const { properties } = this;
-    const accessKeyId = properties['s3.access-key-id'] ?? process.env.AWS_ACCESS_KEY_ID;
-    const secretAccessKey = properties['s3.secret-access-key'] ?? process.env.AWS_SECRET_ACCESS_KEY;
-    if (accessKeyId === undefined || secretAccessKey === undefined) {
-      throw new Error(
-        'iceberg.catalog.s3.access-key-id and iceberg.catalog.s3.secret-access-key are needed, since the catalog gives none',
-      );
-    }
-    // A session's token belongs to the keys that it came with.
-    const sessionToken =
-      properties['s3.access-key-id'] === undefined ? process.env.AWS_SESSION_TOKEN : properties['s3.session-token'];
-    const endpoint = properties['s3.endpoint'];
-    return new S3Store({
-      ...this.retry,
-      bucket,
-      region: properties['client.region'] ?? properties['s3.region'] ?? process.env.AWS_REGION ?? 'us-east-1',
-      accessKeyId,
-      secretAccessKey,
-      ...(endpoint === undefined ? {} : { endpoint }),
-      ...(sessionToken === undefined ? {} : { sessionToken }),
-    });
   }
 }

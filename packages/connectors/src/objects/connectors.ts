@@ -5,6 +5,7 @@ import type { RetryContext } from '../shared/retry.js';
 import { Settings, atLeast, notEmpty, oneOf, sameForAll } from '../shared/settings.js';
 import { jsonLines, parquet } from './formats.js';
 import { timeFolders } from './names.js';
+import { bucketKeys, bucketOptions } from './s3-keys.js';
 import { S3Store } from './s3.js';
 import { ObjectsSinkTask } from './sink.js';
 import type { ObjectsOptions } from './sink.js';
@@ -105,71 +106,7 @@ const folderKeys: readonly ConfigKey[] = [
   ...fileKeys,
 ];
 
-const s3Keys: readonly ConfigKey[] = [
-  { name: 's3.bucket.name', type: 'string', importance: 'high', documentation: 'The bucket.', validate: notEmpty },
-  {
-    name: 's3.region',
-    type: 'string',
-    default: 'us-east-1',
-    importance: 'high',
-    documentation: "The bucket's region.",
-  },
-  {
-    name: 'store.url',
-    type: 'string',
-    default: '',
-    importance: 'high',
-    documentation: "The address of a store other than Amazon's, such as `https://minio.example.org:9000`.",
-    validate: (value) =>
-      value === '' || /^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP address',
-  },
-  {
-    name: 'aws.access.key.id',
-    type: 'string',
-    default: '',
-    importance: 'high',
-    documentation: 'The access key. By default it is the environment variable AWS_ACCESS_KEY_ID.',
-  },
-  {
-    name: 'aws.secret.access.key',
-    type: 'password',
-    default: '',
-    importance: 'high',
-    documentation: 'Its secret. By default it is the environment variable AWS_SECRET_ACCESS_KEY.',
-  },
-  {
-    name: 'topics.dir',
-    type: 'string',
-    default: 'topics',
-    importance: 'medium',
-    documentation: 'The folder of the bucket to write below; empty for the whole bucket.',
-  },
-  {
-    name: 's3.retries',
-    type: 'int',
-    default: '10',
-    importance: 'low',
-    documentation: 'How often a request is tried again when the store is busy or out of reach.',
-    validate: atLeast(0),
-  },
-  {
-    name: 's3.retry.backoff.ms',
-    type: 'long',
-    default: '200',
-    importance: 'low',
-    documentation: 'The pause before the first new try. It doubles with each one.',
-    validate: atLeast(1),
-  },
-  {
-    name: 's3.timeout.ms',
-    type: 'long',
-    default: '60000',
-    importance: 'low',
-    documentation: 'How long one request may take.',
-    validate: atLeast(1),
-  },
-  ...fileKeys,
-];
+const s3Keys: readonly ConfigKey[] = [...bucketKeys, ...fileKeys];
 
 function filesOf(settings: Settings): Omit<ObjectsOptions, 'store' | 'prefix'> {
   const timeField = settings.optional('timestamp.field');
@@ -194,30 +131,14 @@ function folderOptions(config: ConnectorConfig): ObjectsOptions {
 
 function s3Options(config: ConnectorConfig, context: RetryContext): ObjectsOptions {
   const settings = new Settings(s3Keys, config);
-  const accessKeyId = settings.optional('aws.access.key.id') ?? process.env.AWS_ACCESS_KEY_ID;
-  const secretAccessKey = settings.optional('aws.secret.access.key') ?? process.env.AWS_SECRET_ACCESS_KEY;
-  if (accessKeyId === undefined || secretAccessKey === undefined) {
-    throw new Error(
-      'aws.access.key.id and aws.secret.access.key are needed, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
-    );
-  }
-  // A session's token belongs to the keys of the environment.
-  const sessionToken = settings.optional('aws.access.key.id') === undefined ? process.env.AWS_SESSION_TOKEN : undefined;
-  const endpoint = settings.optional('store.url');
   const folder = settings.text('topics.dir').replace(/^\/+|\/+$/g, '');
   return {
     ...filesOf(settings),
     prefix: folder === '' ? '' : `${folder}/`,
     store: new S3Store({
-      bucket: settings.text('s3.bucket.name'),
-      region: settings.text('s3.region'),
-      accessKeyId,
-      secretAccessKey,
-      ...(endpoint === undefined ? {} : { endpoint }),
-      ...(sessionToken === undefined ? {} : { sessionToken }),
+      ...bucketOptions(settings),
       retries: settings.number('s3.retries'),
       backoffMs: settings.number('s3.retry.backoff.ms'),
-      timeoutMs: settings.number('s3.timeout.ms'),
       ...retrySignals(context),
     }),
   };

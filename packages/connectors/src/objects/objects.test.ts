@@ -178,7 +178,7 @@ test('S3 may answer with 200 and an error, and takes names of 1,024 bytes', asyn
   expect(retries).toEqual([expect.stringContaining('InternalError: try again'), undefined]);
   expect([store.faultOf('é'.repeat(512)), store.faultOf('é'.repeat(513))]).toEqual([
     undefined,
-    'the name of its object has 1026 bytes, and S3 takes at most 1024',
+    'the object key has 1026 bytes, and S3 allows at most 1024',
   ]);
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));

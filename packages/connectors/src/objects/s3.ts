@@ -1,6 +1,6 @@
-/** A bucket with Amazon S3's interface, at Amazon or elsewhere. */
-import { S3Bucket, S3Error, faultOfName } from '@barnabas/protocol/s3';
-import type { S3Request, S3Options as BucketOptions } from '@barnabas/protocol/s3';
+/** The sinks' object store on a bucket of Amazon S3 or a compatible store, with the connector's retries. */
+import { faultOfName, S3Bucket, S3Error } from '@barnabas/s3';
+import type { S3Options as BucketOptions } from '@barnabas/s3';
 import { FinalError, LaterError, retried } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
 import type { ObjectStore } from './store.js';
@@ -15,19 +15,19 @@ export class S3Store implements ObjectStore {
     this.#bucket = new S3Bucket(options);
   }
 
-  async put(name: string, body: Buffer): Promise<void> {
-    await this.#send({ method: 'PUT', name, body });
+  put(name: string, body: Buffer): Promise<void> {
+    return this.#retried(() => this.#bucket.put(name, body, this.options.signal));
   }
 
-  async get(name: string): Promise<Buffer | undefined> {
-    return this.#send({ method: 'GET', name });
+  get(name: string): Promise<Buffer | undefined> {
+    return this.#retried(() => this.#bucket.get(name, undefined, this.options.signal));
   }
 
-  #send(request: S3Request): Promise<Buffer | undefined> {
+  #retried<T>(request: () => Promise<T>): Promise<T> {
     const fail = (error: Error): never => {
       if (!(error instanceof S3Error)) throw error;
       throw error.mayPass ? new LaterError(error.message, error.delayMs) : new FinalError(error.message);
     };
-    return retried(() => this.#bucket.send({ ...request, signal: this.options.signal }).catch(fail), this.options);
+    return retried(() => request().catch(fail), this.options);
   }
 }

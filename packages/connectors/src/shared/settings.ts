@@ -72,6 +72,22 @@ export const regularExpression: Validate = (value) => {
 
 export const notEmpty: Validate = (value) => (String(value).trim() === '' ? 'must not be empty' : undefined);
 
+/** A string key that may be left out. */
+export function optionalKey(name: string, documentation: string): ConfigKey {
+  return { name, type: 'string', default: '', importance: 'low', documentation };
+}
+
+/**
+ * A key of the connector that this one replaces, which is not implemented here. Setting it is an error, unless the value
+ * matches `harmless`: one that asks for the behaviour that this connector has anyway.
+ */
+export function unsupportedKey(name: string, remedy: string, harmless?: RegExp): ConfigKey {
+  return {
+    ...optionalKey(name, `Not supported. ${remedy}.`),
+    validate: (value) => (value === '' || harmless?.test(String(value)) ? undefined : `is not supported. ${remedy}`),
+  };
+}
+
 /** Partitions are shared between tasks by the group, so each gets the same configuration. */
 export function sameForAll(config: ConnectorConfig, maxTasks: number): Promise<ConnectorConfig[]> {
   return Promise.resolve(Array.from({ length: maxTasks }, () => config));

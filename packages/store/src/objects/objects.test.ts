@@ -103,10 +103,10 @@ it('signs requests to a bucket, tries again what may pass, and tells what does n
   bucket.failures.push(403);
   await expect(store.put('x', Buffer.from('2'))).rejects.toMatchObject({ mayPass: false });
   // An error may come after the status has been sent.
-  bucket.failures.push(200);
-  await expect(store.put('x', Buffer.from('3'))).rejects.toThrow('was answered with 200 Failed');
+  bucket.failures.push(200, 200, 200, 200);
+  await expect(store.put('x', Buffer.from('3'))).rejects.toThrow(/^PUT s3:\/\/bucket\/x failed with \d+ Failed/);
   bucket.failures.push(404);
-  await expect(store.list('x')).rejects.toThrow('was answered with 404');
+  await expect(store.list('x')).rejects.toThrow('failed with 404');
   expect(bucket.unsigned).toEqual([]);
 });
 
@@ -114,7 +114,8 @@ it('says what is wrong with a location', () => {
   expect(() => openObjectStore({ ...settings, location: 'gs://bucket' })).toThrow(
     'neither s3://bucket/prefix nor a folder',
   );
-  expect(() => openObjectStore({ ...settings, location: 's3://bucket', environment: {} })).toThrow('AWS_ACCESS_KEY_ID');
+  const encryption = { algorithm: 'AES256' } as const;
+  expect(() => openObjectStore({ ...settings, location: folder, encryption })).toThrow('needs a bucket');
 });
 
 it('does not take a file that is being written for an object', async () => {

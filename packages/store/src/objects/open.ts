@@ -1,5 +1,7 @@
-/** An object store by its address: `s3://bucket/prefix`, or a folder. */
+/** Opens an object store by its location: `s3://bucket/prefix`, or a directory. */
 import path from 'node:path';
+import { keysFromEnvironment } from '@barnabas/s3';
+import type { S3Encryption } from '@barnabas/s3';
 import { FolderObjects } from './folder.js';
 import { S3Objects } from './s3.js';
 import type { ObjectStore } from './types.js';
@@ -9,37 +11,29 @@ export interface ObjectStoreSettings {
   readonly endpoint?: string;
   readonly region: string;
   readonly timeoutMs: number;
-  /** Where credentials are, under the names that Amazon's tools use. */
+  readonly encryption?: S3Encryption;
+  /** May hold static keys under their standard names. Without them, the AWS SDK's credential chain applies. */
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** If given, credentials are looked up in the background at once, instead of with the first request. */
+  readonly onMissingCredentials?: (error: unknown) => void;
 }
 
-const S3 = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/(.*))?$/;
+/** Older Amazon buckets and other stores allow capitals, underscores and long names. */
+const S3 = /^s3:\/\/([A-Za-z0-9][\w.-]{2,254})(?:\/(.*))?$/;
 
-/** Throws an Error that says what is wrong with the settings. */
+/** Throws an Error if the settings are not valid. */
 export function openObjectStore(settings: ObjectStoreSettings): ObjectStore {
-  const { location, endpoint, region, timeoutMs, environment } = settings;
+  const { location, endpoint, region, timeoutMs, encryption, environment, onMissingCredentials } = settings;
   const [isS3, bucket = '', folder = ''] = S3.exec(location) ?? [];
   if (isS3 === undefined) {
     if (/^[a-z0-9]+:/i.test(location)) throw new Error(`${location} is neither s3://bucket/prefix nor a folder`);
+    if (encryption !== undefined) throw new Error(`server-side encryption needs a bucket, but ${location} is a folder`);
     return new FolderObjects(path.resolve(location));
   }
-  const {
-    AWS_ACCESS_KEY_ID: accessKeyId,
-    AWS_SECRET_ACCESS_KEY: secretAccessKey,
-    AWS_SESSION_TOKEN: token,
-  } = environment;
-  if (!accessKeyId || !secretAccessKey) {
-    throw new Error(`${location} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment`);
-  }
   const trimmed = folder.replace(/\/+$/, '');
-  return new S3Objects({
-    bucket,
-    region,
-    accessKeyId,
-    secretAccessKey,
-    timeoutMs,
-    prefix: trimmed === '' ? '' : `${trimmed}/`,
-    ...(endpoint === undefined ? {} : { endpoint }),
-    ...(token === undefined || token === '' ? {} : { sessionToken: token }),
-  });
+  const prefix = trimmed === '' ? '' : `${trimmed}/`;
+  const keys = keysFromEnvironment(environment);
+  const objects = new S3Objects({ bucket, region, endpoint, timeoutMs, encryption, prefix, ...keys });
+  if (onMissingCredentials !== undefined) objects.resolveCredentials().catch(onMissingCredentials);
+  return objects;
 }

@@ -1,16 +1,16 @@
-/** Objects of a bucket with Amazon S3's interface, at Amazon or elsewhere. */
-import { S3Bucket, S3Error, elementText } from '@barnabas/protocol/s3';
-import type { S3Request, S3Options as BucketOptions } from '@barnabas/protocol/s3';
+/** The object port on a bucket of Amazon S3 or a compatible store, with a few retries of transient errors. */
+import { S3Bucket, S3Error } from '@barnabas/s3';
+import type { S3Options as BucketOptions } from '@barnabas/s3';
 import { ObjectStoreError } from './types.js';
 import type { ObjectStore, StoredObject } from './types.js';
 
 export interface S3Options extends BucketOptions {
-  /** Before every name; empty, or with a slash at its end. */
+  /** Prepended to every name. Empty, or ends with a slash. */
   readonly prefix: string;
 }
 
-/** Pauses before the second try and those behind it. */
-const PAUSES_MS = [100, 400, 1600];
+/** The delays before each retry. */
+const RETRY_DELAYS_MS = [100, 400, 1600];
 
 export class S3Objects implements ObjectStore {
   readonly #bucket: S3Bucket;
@@ -21,46 +21,41 @@ export class S3Objects implements ObjectStore {
     this.#prefix = options.prefix;
   }
 
-  async put(name: string, body: Buffer): Promise<void> {
-    await this.#send({ method: 'PUT', name: this.#prefix + name, body });
+  /** Rejects if no source of credentials is available. */
+  resolveCredentials(): Promise<void> {
+    return this.#bucket.resolveCredentials();
+  }
+
+  put(name: string, body: Buffer): Promise<void> {
+    return retried(() => this.#bucket.put(this.#prefix + name, body));
   }
 
   async read(name: string, from: number, to: number): Promise<Buffer | undefined> {
     if (from >= to) return Buffer.alloc(0);
-    return this.#send({ method: 'GET', name: this.#prefix + name, range: { from, to } });
+    return retried(() => this.#bucket.get(this.#prefix + name, { from, to }));
   }
 
   async list(prefix: string): Promise<readonly StoredObject[]> {
-    const found: StoredObject[] = [];
-    for (let token: string | undefined; ; ) {
-      const query = new URLSearchParams({ 'list-type': '2', prefix: this.#prefix + prefix });
-      if (token !== undefined) query.set('continuation-token', token);
-      const xml = String(await this.#send({ method: 'GET', query }));
-      for (const [, object = ''] of xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)) {
-        const name = elementText(object, 'Key').slice(this.#prefix.length);
-        found.push({ name, sizeInBytes: Number(elementText(object, 'Size')) });
-      }
-      if (elementText(xml, 'IsTruncated') !== 'true') return found;
-      token = elementText(xml, 'NextContinuationToken');
-    }
+    const found = await retried(() => this.#bucket.list(this.#prefix + prefix));
+    return found.map(({ name, sizeInBytes }) => ({ name: name.slice(this.#prefix.length), sizeInBytes }));
   }
 
-  async delete(name: string): Promise<void> {
-    await this.#send({ method: 'DELETE', name: this.#prefix + name });
+  delete(name: string): Promise<void> {
+    return retried(() => this.#bucket.delete(this.#prefix + name));
   }
+}
 
-  async #send(request: S3Request): Promise<Buffer | undefined> {
-    for (let tries = 0; ; tries++) {
-      try {
-        return await this.#bucket.send(request);
-      } catch (error) {
-        if (!(error instanceof S3Error)) throw error;
-        const pause = PAUSES_MS[tries];
-        if (pause === undefined || !error.mayPass) {
-          throw new ObjectStoreError(error.message, error.mayPass, { cause: error });
-        }
-        await new Promise((resolve) => setTimeout(resolve, pause));
+async function retried<T>(request: () => Promise<T>): Promise<T> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await request();
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+      const delayMs = RETRY_DELAYS_MS[retries];
+      if (delayMs === undefined || !error.mayPass) {
+        throw new ObjectStoreError(error.message, error.mayPass, { cause: error });
       }
+      await new Promise((resolve) => setTimeout(resolve, delayMs));
     }
   }
 }

@@ -1,0 +1,70 @@
+/** Configures the SDK's client for a bucket: credentials, addressing and checksums. */
+import { createHash } from 'node:crypto';
+import { S3Client } from '@aws-sdk/client-s3';
+import type { S3ClientConfig } from '@aws-sdk/client-s3';
+import { reasonOf, S3Error } from './errors.js';
+import { keysFromEnvironment } from './options.js';
+import type { S3Options } from './options.js';
+import { fetchTransport } from './transport.js';
+import type { HttpRequest } from './transport.js';
+
+export function customEndpointOf(options: S3Options): string | undefined {
+  return options.endpoint || process.env['AWS_ENDPOINT_URL_S3'] || process.env['AWS_ENDPOINT_URL'] || undefined;
+}
+
+export function createClient(options: S3Options): S3Client {
+  // The SDK's version is pinned, so its notice about future versions of Node is of no use to an operator.
+  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+  const endpoint = customEndpointOf(options);
+  const config: S3ClientConfig = {
+    region: options.region,
+    ...(endpoint !== undefined && { endpoint, requestChecksumCalculation: 'WHEN_REQUIRED' }),
+    // The certificates and DNS names of other stores rarely cover a host per bucket.
+    forcePathStyle: options.pathStyle ?? endpoint !== undefined,
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    // Callers retry, and report that they do.
+    maxAttempts: 1,
+    expectContinueHeader: false,
+    requestHandler: fetchTransport(options.timeoutMs) as NonNullable<S3ClientConfig['requestHandler']>,
+  };
+  const client = new S3Client({ ...config, credentials: credentialsOf(options, config) });
+  if (endpoint !== undefined) {
+    client.middlewareStack.add(
+      (next) => (args) => {
+        makePortable(args.request as HttpRequest);
+        return next(args);
+      },
+      { step: 'build' },
+    );
+  }
+  return client;
+}
+
+function credentialsOf(options: S3Options, config: S3ClientConfig): NonNullable<S3ClientConfig['credentials']> {
+  // Keys in the environment win over AWS_PROFILE, as in the AWS CLI. The SDK's chain would prefer the profile.
+  const { accessKeyId, secretAccessKey, sessionToken } = options.accessKeyId
+    ? options
+    : keysFromEnvironment(process.env);
+  if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+  // The chain caches temporary credentials and renews them before they expire. It is wrapped so that a failure is not taken
+  // for a response of the bucket.
+  const chain = new S3Client(config).config.credentials;
+  const provider = () =>
+    chain().catch((error: unknown) => {
+      const remedy = 'Assign an IAM role, or set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+      throw new S3Error(`cannot obtain AWS credentials: ${reasonOf(error)}. ${remedy}`, true);
+    });
+  return Object.assign(provider, { memoized: true });
+}
+
+/**
+ * Google Cloud Storage and older S3-compatible stores reject the SDK's x-amz-checksum headers and its x-id parameter. All
+ * of them verify Content-MD5.
+ */
+function makePortable(request: HttpRequest): void {
+  delete request.query?.['x-id'];
+  if (request.method !== 'PUT') return;
+  request.headers['content-md5'] = createHash('md5')
+    .update(request.body ?? '')
+    .digest('base64');
+}
