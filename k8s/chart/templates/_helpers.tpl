@@ -134,7 +134,12 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- end -}}
 
 {{- define "barnabas.serviceAccount" -}}
-{{- .Values.serviceAccount.name | default (ternary (include "barnabas.name" .) "default" .Values.serviceAccount.create) -}}
+{{- .Values.serviceAccount.name | default (include "barnabas.createsServiceAccount" . | empty | ternary "default" (include "barnabas.name" .)) -}}
+{{- end -}}
+
+{{/* Annotations, such as an IAM role, need an account of the release to carry them. Empty means no. */}}
+{{- define "barnabas.createsServiceAccount" -}}
+{{- with .Values.serviceAccount }}{{ if or .create (and .annotations (not .name)) }}yes{{ end }}{{ end -}}
 {{- end -}}
 
 {{/* The configuration that the chart gives a role, under that of values.yaml. Call with (dict "root" $ "role" "broker"). */}}

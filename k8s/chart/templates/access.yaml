@@ -1,6 +1,6 @@
 {{/* Who the pods are to Kubernetes, their certificates, and who may connect to them. */}}
 {{- $name := include "barnabas.name" . }}
-{{- if .Values.serviceAccount.create }}
+{{- if include "barnabas.createsServiceAccount" . }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
