@@ -68,6 +68,10 @@ export function explain(error: unknown, bootstrap: () => string): Explanation {
     const text = rephrase?.(error.message, bootstrap()) ?? error.message;
     return { text, exitCode: EXIT_FAILED, code: error.errorName };
   }
+  if ((error as NodeJS.ErrnoException | undefined)?.syscall === 'mkdtemp') {
+    const text = `cannot create a temporary directory (${(error as Error).message}): set TMPDIR to a writable directory with enough free space`;
+    return { text, exitCode: EXIT_FAILED, code: systemCode(error) };
+  }
   return {
     text: error instanceof Error ? error.message : String(error),
     exitCode: EXIT_FAILED,

@@ -98,25 +98,34 @@ class Asking {
     if (places.length === 0) return [];
     const unread = places.filter(({ offset }) => offset === undefined);
     const [ends, starts] = await Promise.all([
-      this.#offsets(places, { $case: 'latest', latest: true }),
+      this.#offsets(
+        places.map((place) => ({ ...place, lagFrom: place.offset ?? 0 })),
+        { $case: 'latest', latest: true },
+      ),
       this.#offsets(unread, { $case: 'earliest', earliest: true }),
     ]);
     return places.map((place) => {
-      const [end = 0, start = 0] = [ends.get(keyOf(place)), place.offset ?? starts.get(keyOf(place))];
-      // A log that has lost its end may lie behind what was consumed.
-      return { ...place, records: Math.max(0, end - start) };
+      const { offset: end = 0, lag } = ends.get(keyOf(place)) ?? {};
+      const start = place.offset ?? starts.get(keyOf(place))?.offset ?? 0;
+      // After an unclean election the log may end before the committed offset.
+      return { ...place, records: lag ?? Math.max(0, end - start) };
     });
   }
 
-  async #offsets(places: readonly Place[], spec: v1.ListOffsetsEntry['spec']): Promise<ReadonlyMap<string, number>> {
-    const found = new Map<string, number>();
+  async #offsets(
+    places: readonly (Place & { readonly lagFrom?: number })[],
+    spec: v1.ListOffsetsEntry['spec'],
+  ): Promise<ReadonlyMap<string, v1.ListOffsetsResult>> {
+    const found = new Map<string, v1.ListOffsetsResult>();
     const log = this.channel.client(v1.LogServiceDefinition);
     for (let at = 0; at < places.length; at += MAX_ENTRIES) {
-      const entries = places.slice(at, at + MAX_ENTRIES).map(({ topic, partition }) => ({ topic, partition, spec }));
+      const entries = places
+        .slice(at, at + MAX_ENTRIES)
+        .map(({ topic, partition, lagFrom }) => ({ topic, partition, spec, lagFrom }));
       const { results } = await log.listOffsets(v1.ListOffsetsRequest.create({ entries }), this.options);
       for (const result of results) {
         if (result.error !== undefined) throw errorFromProto(result.error);
-        found.set(keyOf(result), result.offset);
+        found.set(keyOf(result), result);
       }
     }
     return found;

@@ -2083,7 +2083,9 @@ type ListOffsetsEntry struct {
 	CurrentLeaderEpoch *int32 `protobuf:"varint,8,opt,name=current_leader_epoch,json=currentLeaderEpoch,proto3,oneof" json:"current_leader_epoch,omitempty"`
 	// The topic's id, where the client knows which topic it means; absent or empty: the one that has the name
 	// there. Otherwise INCONSISTENT_TOPIC_ID, as for FetchSubscribe.
-	TopicId       *string `protobuf:"bytes,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	TopicId *string `protobuf:"bytes,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// With `latest`: a consumer's next offset, for which the result reports `lag`. Ignored with other specs.
+	LagFrom       *int64 `protobuf:"varint,14,opt,name=lag_from,json=lagFrom,proto3,oneof" json:"lag_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2234,6 +2236,13 @@ func (x *ListOffsetsEntry) GetTopicId() string {
 	return ""
 }
 
+func (x *ListOffsetsEntry) GetLagFrom() int64 {
+	if x != nil && x.LagFrom != nil {
+		return *x.LagFrom
+	}
+	return 0
+}
+
 type isListOffsetsEntry_Spec interface {
 	isListOffsetsEntry_Spec()
 }
@@ -2363,7 +2372,11 @@ type ListOffsetsResult struct {
 	// Leader epoch of the record found; -1 if unknown.
 	LeaderEpoch int32 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
 	// Absent on success.
-	Error         *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// The number of records from `lag_from`, or from the log start if that is later, to `offset`. Transaction markers and
+	// aborted records are not counted; beyond the first megabyte their share is estimated. Absent without `lag_from`, and
+	// from older brokers: subtract the offsets then.
+	Lag           *int64 `protobuf:"varint,7,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2438,6 +2451,13 @@ func (x *ListOffsetsResult) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *ListOffsetsResult) GetLag() int64 {
+	if x != nil && x.Lag != nil {
+		return *x.Lag
+	}
+	return 0
 }
 
 // Asks for a producer id.
@@ -3126,7 +3146,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x93\x01\n" +
 	"\x12ListOffsetsRequest\x127\n" +
 	"\aentries\x18\x01 \x03(\v2\x1d.barnabas.v1.ListOffsetsEntryR\aentries\x12D\n" +
-	"\x0fisolation_level\x18\x02 \x01(\x0e2\x1b.barnabas.v1.IsolationLevelR\x0eisolationLevel\"\x9c\x04\n" +
+	"\x0fisolation_level\x18\x02 \x01(\x0e2\x1b.barnabas.v1.IsolationLevelR\x0eisolationLevel\"\xc9\x04\n" +
 	"\x10ListOffsetsEntry\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1c\n" +
@@ -3142,19 +3162,23 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\fend_of_epoch\x18\r \x01(\x05H\x00R\n" +
 	"endOfEpoch\x125\n" +
 	"\x14current_leader_epoch\x18\b \x01(\x05H\x01R\x12currentLeaderEpoch\x88\x01\x01\x12\x1e\n" +
-	"\btopic_id\x18\t \x01(\tH\x02R\atopicId\x88\x01\x01B\x06\n" +
+	"\btopic_id\x18\t \x01(\tH\x02R\atopicId\x88\x01\x01\x12\x1e\n" +
+	"\blag_from\x18\x0e \x01(\x03H\x03R\alagFrom\x88\x01\x01B\x06\n" +
 	"\x04specB\x17\n" +
 	"\x15_current_leader_epochB\v\n" +
-	"\t_topic_id\"O\n" +
+	"\t_topic_idB\v\n" +
+	"\t_lag_from\"O\n" +
 	"\x13ListOffsetsResponse\x128\n" +
-	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ListOffsetsResultR\aresults\"\xcf\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ListOffsetsResultR\aresults\"\xee\x01\n" +
 	"\x11ListOffsetsResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12!\n" +
 	"\ftimestamp_ms\x18\x04 \x01(\x03R\vtimestampMs\x12!\n" +
 	"\fleader_epoch\x18\x05 \x01(\x05R\vleaderEpoch\x12(\n" +
-	"\x05error\x18\x06 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x17\n" +
+	"\x05error\x18\x06 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\x15\n" +
+	"\x03lag\x18\a \x01(\x03H\x00R\x03lag\x88\x01\x01B\x06\n" +
+	"\x04_lag\"\x17\n" +
 	"\x15InitProducerIdRequest\"`\n" +
 	"\x16InitProducerIdResponse\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
@@ -3375,6 +3399,7 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*ListOffsetsEntry_EarliestPendingUpload)(nil),
 		(*ListOffsetsEntry_EndOfEpoch)(nil),
 	}
+	file_barnabas_v1_log_service_proto_msgTypes[25].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[31].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}

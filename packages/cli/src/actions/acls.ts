@@ -49,7 +49,7 @@ export const list: Action<ListFlags> = async (context, _, flags) => {
   }
   const rows = rules.map((rule) => [...columnsOf(rule)]);
   rows.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
-  context.output.table(['resource', 'pattern', 'name', 'principal', 'host', 'operation', ''], rows);
+  context.output.table(['resource', 'pattern', 'name', 'principal', 'host', 'operation', ''], rows, ['host']);
   if (rows.length === 0) context.note('there are no such rules: add one with "barnabas acls add"');
   return undefined;
 };

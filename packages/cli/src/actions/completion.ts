@@ -1,6 +1,7 @@
 /** `barnabas completion SHELL`, and what the shells ask for while a command is typed. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Command } from 'commander';
+import { listUserTopics } from '@barnabas/client/internals';
 import type { Action, CommandContext } from '../command-context.js';
 import { complete } from '../completion/complete.js';
 import type { Wanted } from '../completion/complete.js';
@@ -59,7 +60,7 @@ async function namesOfReference(): Promise<readonly string[]> {
 async function asked(client: BarnabasClient, wanted: 'topics' | 'groups' | 'brokers'): Promise<readonly string[]> {
   const admin = client.admin();
   const options = { timeoutMs: ANSWER_MS };
-  if (wanted === 'topics') return (await admin.listTopics(options)).map(({ name }) => name);
+  if (wanted === 'topics') return (await listUserTopics(admin, options)).map(({ name }) => name);
   if (wanted === 'groups') return (await admin.listGroups(options)).map(({ groupId }) => groupId);
   return (await admin.describeCluster(options)).brokers.map(({ id }) => String(id));
 }

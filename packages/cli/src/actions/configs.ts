@@ -2,6 +2,8 @@
 import type { AlterConfigOp, ClientQuota, ClientQuotaFilter, ConfigEntry, ConfigResource } from '@barnabas/client';
 import { parseProperties } from '@barnabas/common/config';
 import { quotaPath } from '@barnabas/protocol';
+import { listUserTopics } from '@barnabas/client/internals';
+import { humanValue } from '@barnabas/common/text';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError, hasCode } from '../errors.js';
 import { readText } from '../text/read-file.js';
@@ -53,7 +55,7 @@ function entryRows(entries: readonly ConfigEntry[]): string[][] {
         .toLowerCase()
         .replaceAll('_', ' ')
         .replace(/ config$/, ''),
-      readOnly ? 'read only' : '',
+      [sensitive ? undefined : humanValue(key, value), readOnly ? 'read only' : undefined].filter(Boolean).join(', '),
     ]);
 }
 
@@ -64,7 +66,7 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
     const admin = client.admin();
     const { keys } = shown;
     if (type === 'topics') {
-      const topics = await admin.listTopics({ internal: context.json || shown.all });
+      const topics = await (context.json || shown.all ? admin.listTopics({ internal: true }) : listUserTopics(admin));
       return topics.length === 0
         ? []
         : admin.describeConfigs(

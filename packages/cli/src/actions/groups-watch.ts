@@ -9,6 +9,7 @@ import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_INTERRUPTED, EXIT_OK, hasCode } from '../errors.js';
 import { lagJson } from '../groups/group-json.js';
 import { offsetsTable, totalsOf } from '../groups/lag-table.js';
+import { fittedTable, shortened } from '../terminal/fitted-table.js';
 import { formatTable } from '../terminal/table.js';
 import { Screen } from '../terminal/screen.js';
 import { count } from '../text/quantities.js';
@@ -88,9 +89,15 @@ type View = (groups: readonly GroupLag[]) => void;
 function screenView(context: CommandContext): View {
   const screen = new Screen(context.terminal.stdout, (text) => context.output.text(text));
   return (groups) => {
-    const heads = groups.map((group) => `${summary(group)}`);
+    const { columns } = screen;
+    const heads = groups.flatMap((group) => {
+      const line = summary(group);
+      const rest = line.slice(group.groupId.length);
+      return line.length <= columns ? [line] : [shortened(group.groupId, columns), ` ${rest}`];
+    });
+    const [head, cells] = offsetsTable(groups);
     const rows = groups.some(({ partitions }) => partitions.length > 0)
-      ? formatTable(...offsetsTable(groups)).split('\n')
+      ? formatTable(...fittedTable(head, cells, columns)).split('\n')
       : [];
     screen.draw([new Date().toISOString(), ...heads, '', ...rows]);
   };

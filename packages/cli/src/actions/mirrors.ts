@@ -93,7 +93,7 @@ export const list: Action<object> = async (context) => {
       problems[0] ?? progress.find((one) => one?.error !== undefined)?.error?.message ?? '',
     ];
   });
-  context.output.table(['link', 'source', 'mirrors', 'lag', 'seconds', 'commits', 'problem'], rows);
+  context.output.table(['link', 'source', 'mirrors', 'lag', 'seconds', 'commits', 'problem'], rows, ['source']);
   if (rows.length === 0) context.note(NO_LINKS);
   return undefined;
 };

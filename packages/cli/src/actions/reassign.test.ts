@@ -233,7 +233,7 @@ test('what Kafka’s tool prints with --generate is a plan, in UTF-16 too', asyn
 });
 
 test.each([
-  ['nothing', 'it is no JSON'],
+  ['nothing', 'it is not valid JSON'],
   ['{"version":2,"partitions":[]}', 'at version'],
   ['{"version":1,"partitions":[]}', 'at partitions'],
   ['{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[]}]}', 'at partitions.0.replicas'],

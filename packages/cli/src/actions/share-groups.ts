@@ -82,7 +82,7 @@ function memberTable(groups: readonly ShareGroupDescription[]): TableParts {
       ...[groupId, memberId, clientId || '-', topics.join(', '), String(inFlight)],
     ]),
   );
-  return [['group', 'consumer', 'client-id', 'topics', 'in-flight'], rows];
+  return [['group', 'consumer', 'client-id', 'topics', 'in-flight'], rows, ['consumer']];
 }
 
 function age(timestamp: number): string {

@@ -1,5 +1,6 @@
 /** `barnabas topics offsets`: the lines of kafka-get-offsets, which scripts read. */
 import type { OffsetSpec } from '@barnabas/client';
+import { listUserTopics } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';
 import { partitionsOf } from '../consume/start.js';
 import { withoutPatterns } from '../topics/chosen-topics.js';
@@ -12,7 +13,9 @@ export const topicOffsets: Action<OffsetsFlags> = async (context, args, { time: 
   const found = await context.withClient(async (client) => {
     const admin = client.admin();
     const topics =
-      args.length > 0 ? await withoutPatterns(admin, args, true) : (await admin.listTopics()).map(({ name }) => name);
+      args.length > 0
+        ? await withoutPatterns(admin, args, true)
+        : (await listUserTopics(admin)).map(({ name }) => name);
     if (topics.length === 0) return [];
     const partitions = await partitionsOf(client, topics, undefined);
     return admin.listOffsets(partitions.map(({ topic, partition }) => ({ topic, partition, spec })));

@@ -69,7 +69,7 @@ export const describeProducers: Action<object> = async (context, topics) => {
       one.transactionStartOffset === undefined ? '-' : String(one.transactionStartOffset),
     ]);
     const head = ['topic', 'partition', 'producer id', 'epoch', 'last sequence', 'last written', 'open since offset'];
-    context.output.table(head, rows);
+    context.output.table(head, rows, ['producer id', 'epoch']);
   }
   return undefined;
 };
@@ -118,7 +118,7 @@ export const findHanging: Action<HangingFlags> = async (context, _args, { topic,
       ...[String(one.transactionStartOffset), new Date(one.lastTimestampMs).toISOString()],
     ]);
     const head = ['topic', 'partition', 'producer id', 'epoch', 'first offset', 'last written'];
-    context.output.table(head, rows);
+    context.output.table(head, rows, ['producer id', 'epoch']);
   }
   return undefined;
 };

@@ -1,7 +1,9 @@
 /** What `bench produce` sends: the value of each record by its number. */
 import { randomFillSync } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { tooLarge } from '@barnabas/common/text';
 import { CliError } from '../errors.js';
+import { readAtMost } from '../text/read-file.js';
 
 export type Payloads = (record: number) => Buffer;
 
@@ -21,13 +23,15 @@ export function anyOf(values: readonly Buffer[], random: () => number = Math.ran
 /** The record's number in decimal. */
 export const numberedPayloads: Payloads = (record) => Buffer.from(String(record));
 
+const MAX_PAYLOAD_FILE_BYTES = 512 * 1024 * 1024;
 const EMPTY = Buffer.alloc(0);
 
 export async function payloadsOf(file: string, delimiter: Buffer): Promise<readonly Buffer[]> {
-  const bytes = await readFile(file).catch((error: unknown) => {
+  const bytes = await readAtMost(createReadStream(file), MAX_PAYLOAD_FILE_BYTES).catch((error: unknown) => {
     const { code = 'failed' } = error as NodeJS.ErrnoException;
     throw new CliError(`cannot read the payloads ${file} (${code}): name a file with a value on each line`);
   });
+  if (bytes === undefined) throw new CliError(`cannot read the payloads ${file}: ${tooLarge(MAX_PAYLOAD_FILE_BYTES)}`);
   const values = splitPayloads(bytes, delimiter);
   if (values.length > 0) return values;
   throw new CliError(`${file} holds no payloads: write a value on each line, or name what stands between them`);

@@ -52,7 +52,7 @@ export function addTopicsCommands(program: Command, run: Run): void {
     .command('list')
     .description('list topics')
     .argument('[name...]', "'orders.*' is a pattern")
-    .option('--internal', 'internal topics too')
+    .option('--internal', 'include the internal topics of the cluster, the schema registry, SQL, streams and Connect')
     .action(run(async () => (await actions()).listTopics));
   topics
     .command('describe')

@@ -49,7 +49,7 @@ export function membersTable(groups: readonly GroupDescription[]): TableParts {
     '#partitions',
     'assignment',
   ];
-  return [head, rows];
+  return [head, rows, ['consumer-id']];
 }
 
 export function statesTable(groups: readonly GroupDescription[]): TableParts {

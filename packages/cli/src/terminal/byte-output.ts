@@ -73,15 +73,15 @@ export class ByteOutput implements ByteSink {
 
   /**
    * A table. On a terminal it has the columns that there is room for, and colours; elsewhere it is always the same, since
-   * programs may read it.
+   * programs may read it. `essential` columns are never omitted.
    */
-  table(head: readonly string[], rows: readonly (readonly string[])[]): void {
+  table(head: readonly string[], rows: readonly (readonly string[])[], essential?: readonly string[]): void {
     const { columns, paint, note } = this.#view;
     if (columns === undefined) {
       this.line(formatTable(head, rows));
       return;
     }
-    const kept = fittingColumns(head, rows, columns);
+    const kept = fittingColumns(head, rows, columns, essential);
     const keptOf = (row: readonly string[]) => kept.map((column) => row[column] ?? '');
     const painted = rows.map((row) => keptOf(row).map((cell) => paintedState(cell, paint)));
     const [titles = '', ...lines] = formatTable(keptOf(head), painted).split('\n');

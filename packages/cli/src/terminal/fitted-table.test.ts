@@ -1,5 +1,5 @@
 import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
-import { fittingColumns } from './fitted-table.js';
+import { fittedTable, fittingColumns } from './fitted-table.js';
 
 const HEAD = [
   'group',
@@ -22,6 +22,19 @@ test.each([
   [10, ['group', 'topic', 'partition', 'lag']],
 ])('%d places have room for %j', (room, titles) => {
   expect(fittingColumns(HEAD, [ROW], room).map((column) => HEAD[column])).toEqual(titles);
+});
+
+test('essential and unlisted columns are never omitted', () => {
+  const head = ['group', 'consumer-id', 'host', 'depth', 'result'];
+  expect(fittingColumns(head, [head], 10, ['consumer-id'])).toEqual([0, 1, 3, 4]);
+});
+
+test('a screen shortens names, never the lag', () => {
+  const [head, [row]] = fittedTable(HEAD, [ROW.with(0, `a${'x'.repeat(60)}z`).with(1, 'y'.repeat(60))], 40);
+  expect([head, row]).toEqual([
+    ['group', 'topic', 'partition', 'lag'],
+    ['axxxx…xxxxz', 'yyyyy…yyyyy', '0', '2'],
+  ]);
 });
 
 describe('on a terminal', () => {

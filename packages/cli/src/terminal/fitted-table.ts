@@ -1,38 +1,51 @@
 /**
- * Which columns of a table a terminal has room for. Ids and places go first, then what stands to the right; never the
- * first column, nor what people look at a table for.
+ * Fits a table to a terminal. Only the secondary columns listed here are ever omitted, and not where a command names them
+ * as essential. If the table is still too wide, the terminal wraps it.
  */
 import { columnWidths } from './table.js';
 
+type Row = readonly string[];
+
 const GAP = 2;
+const MIN_NAME_WIDTH = 8;
 
-/** In the order in which they are left out. */
-const FIRST_TO_GO = [
+/** In the order in which they are omitted. */
+const SECONDARY = [
   ...['topic id', 'directory id', 'consumer-id', 'consumer', 'client-id', 'host', 'instance-id', 'rack', 'epoch'],
-  ...['group-epoch', 'target-epoch', 'assignment-strategy', 'coordinator', 'producer id', 'elr', 'source', 'pattern'],
+  ...['group-epoch', 'target-epoch', 'assignment-strategy', 'coordinator', 'producer id', 'elr', 'source'],
+  ...['lag-time', 'log-end-offset', 'end-offset', 'current-offset', 'start-offset', 'last sequence'],
 ];
-const NEVER = new Set([
-  ...['topic', 'partition', 'group', 'lag', 'state', 'key', 'value', 'leader', 'isr', 'problem', 'meaning', 'size'],
-  ...['assignment', 'name', 'principal', 'operation', 'disk free', 'new-offset', 'new-start-offset', 'now', 'would-be'],
-]);
 
-/** The columns that fit, by their places in the head; all of them where nothing may be left out. */
-export function fittingColumns(
-  head: readonly string[],
-  rows: readonly (readonly string[])[],
-  room: number,
-): readonly number[] {
+const totalWidth = (widths: readonly number[]): number => widths.reduce((sum, width) => sum + width + GAP, -GAP);
+
+/** The indexes of the columns to show. The first column is always among them. */
+export function fittingColumns(head: Row, rows: readonly Row[], room: number, essential: Row = []): readonly number[] {
   const widths = columnWidths(head, rows);
   let kept = [...head.keys()];
-  const isTooWide = (): boolean => kept.reduce((sum, column) => sum + (widths[column] ?? 0) + GAP, -GAP) > room;
-  const rank = (column: number): number => {
-    const at = FIRST_TO_GO.indexOf(head[column] ?? '');
-    return at === -1 ? FIRST_TO_GO.length + head.length - column : at;
-  };
-  const mayGo = [...head.keys()].filter((column) => column > 0 && !NEVER.has(head[column] ?? ''));
-  for (const column of mayGo.sort((one, other) => rank(one) - rank(other))) {
-    if (!isTooWide()) break;
-    kept = kept.filter((one) => one !== column);
+  for (const title of SECONDARY.filter((one) => !essential.includes(one))) {
+    if (totalWidth(kept.map((column) => widths[column] ?? 0)) <= room) break;
+    kept = kept.filter((column) => column === 0 || head[column] !== title);
   }
   return kept;
+}
+
+/** For screens that are redrawn, and so cannot wrap: also shortens the longest names until the table fits. */
+export function fittedTable(head: Row, rows: readonly Row[], room: number): readonly [Row, readonly Row[]] {
+  const kept = fittingColumns(head, rows, room);
+  const keptOf = (row: Row) => kept.map((column) => row[column] ?? '');
+  const widths = [...columnWidths(keptOf(head), rows.map(keptOf))];
+  const names = [...kept.keys()].filter((at) => ['group', 'topic'].includes(keptOf(head)[at] ?? ''));
+  while (totalWidth(widths) > room) {
+    const [widest] = names.toSorted((one, other) => (widths[other] ?? 0) - (widths[one] ?? 0));
+    if (widest === undefined || (widths[widest] ?? 0) <= MIN_NAME_WIDTH) break;
+    widths[widest] = (widths[widest] ?? 0) - 1;
+  }
+  return [keptOf(head), rows.map((row) => keptOf(row).map((cell, at) => shortened(cell, widths[at] ?? 0)))];
+}
+
+/** Keeps both ends, where names usually differ. */
+export function shortened(text: string, width: number): string {
+  if (text.length <= width) return text;
+  const end = Math.floor((width - 1) / 2);
+  return `${text.slice(0, width - 1 - end)}…${text.slice(text.length - end)}`;
 }

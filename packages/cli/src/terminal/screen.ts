@@ -12,13 +12,17 @@ export class Screen {
     private readonly write: (text: string) => void,
   ) {}
 
+  get columns(): number {
+    return this.terminal.columns || DEFAULT_COLUMNS;
+  }
+
   draw(lines: readonly string[]): void {
     // The cursor stands on a line of its own below.
-    const room = Math.max(1, (this.terminal.rows ?? DEFAULT_ROWS) - 1);
+    const room = Math.max(1, (this.terminal.rows || DEFAULT_ROWS) - 1);
     const shown =
       lines.length <= room ? lines : [...lines.slice(0, room - 1), `… ${lines.length - room + 1} more lines`];
     // A line that the terminal broke in two would be counted as one when the cursor goes up again.
-    const cut = shown.map((line) => line.slice(0, this.terminal.columns ?? DEFAULT_COLUMNS));
+    const cut = shown.map((line) => line.slice(0, this.columns));
     const up = this.#drawn === 0 ? '' : `\u001B[${this.#drawn}A`;
     this.write(`${up}\r\u001B[J${cut.join('\n')}\n`);
     this.#drawn = cut.length;

@@ -4,7 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 type Row = readonly string[];
 
 /** What a table is made of. */
-export type TableParts = readonly [head: Row, rows: readonly Row[]];
+export type TableParts = readonly [head: Row, rows: readonly Row[], essential?: Row];
 
 const GAP = '  ';
 const NUMBER = /^-?[\d.,]+%?$/;

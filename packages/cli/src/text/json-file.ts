@@ -11,7 +11,7 @@ export function parseJson<Schema extends z.ZodType>(
   try {
     json = JSON.parse(text);
   } catch (error) {
-    throw refuse(`it is no JSON (${error instanceof Error ? error.message : String(error)})`);
+    throw refuse(`it is not valid JSON (${error instanceof Error ? error.message : String(error)})`);
   }
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;

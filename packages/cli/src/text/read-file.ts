@@ -1,7 +1,14 @@
-/** Files that a command line names, as text. */
-import { readFile } from 'node:fs/promises';
-import { buffer } from 'node:stream/consumers';
-import { TextEncodingError, decodeText } from '@barnabas/common/text';
+/** Reads the files that a command line names, within limits of size and nesting. */
+import { createReadStream } from 'node:fs';
+import type { Readable } from 'node:stream';
+import {
+  MAX_FILE_BYTES,
+  MAX_NESTING,
+  TextEncodingError,
+  decodeText,
+  isJsonTooDeep,
+  tooLarge,
+} from '@barnabas/common/text';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 
@@ -11,21 +18,36 @@ export interface NamedText {
   readonly where: string;
 }
 
-/**
- * The text of a file, or of standard input for `-`, in whatever encoding it says it has. `what` it is, and how to
- * `make` such a file, for messages.
- */
+/** The text of a file, or of standard input for `-`. Messages say `what` it is and how to `make` such a file. */
 export async function readText(
   { terminal }: CommandContext,
   file: string,
   { what, make }: { readonly what: string; readonly make: string },
 ): Promise<NamedText> {
   const where = file === '-' ? 'standard input' : file;
+  let problem: string;
   try {
-    return { text: decodeText(file === '-' ? await buffer(terminal.stdin) : await readFile(file)), where };
+    const bytes = await readAtMost(file === '-' ? terminal.stdin : createReadStream(file), MAX_FILE_BYTES);
+    const text = bytes === undefined ? undefined : decodeText(bytes);
+    if (text !== undefined && !isJsonTooDeep(text)) return { text, where };
+    problem =
+      text === undefined ? tooLarge(MAX_FILE_BYTES) : `it is nested deeper than the limit of ${MAX_NESTING} levels`;
   } catch (error) {
-    if (error instanceof TextEncodingError) throw new CliError(`cannot read ${what} ${where}: ${error.message}`);
     const { code = 'failed' } = error as NodeJS.ErrnoException;
-    throw new CliError(`cannot read ${what} ${where} (${code}): ${make}`);
+    if (!(error instanceof TextEncodingError)) throw new CliError(`cannot read ${what} ${where} (${code}): ${make}`);
+    problem = error.message;
   }
+  throw new CliError(`cannot read ${what} ${where}: ${problem}`);
+}
+
+/** Undefined, without reading further, if the stream has more bytes. */
+export async function readAtMost(stream: Readable, maxBytes: number): Promise<Buffer | undefined> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of stream as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    if (length > maxBytes) return undefined;
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
 }

@@ -1,19 +1,5 @@
 /** Points in time and durations, as people write and read them. */
-import { parseSpan, parseTypedTime } from '@barnabas/common/text';
-
-export { parseDuration, parseSpan } from '@barnabas/common/text';
-
-/**
- * Milliseconds since the Unix epoch of a point in time as `parseTypedTime` takes it, or so long before `now`: `-1h30m`,
- * `-P1D`.
- */
-export function parseMoment(text: string, now: number): number | undefined {
-  if (text === 'now') return now;
-  const date = parseTypedTime(text);
-  if (date !== undefined) return date;
-  const ago = parseSpan(text.replace(/^-/, ''));
-  return ago === undefined ? undefined : Math.max(0, now - ago);
-}
+export { parseDuration, parseMoment, parseSpan } from '@barnabas/common/text';
 
 const STEPS = [
   [1_000, 1, 'ms'],

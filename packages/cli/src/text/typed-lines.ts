@@ -3,6 +3,8 @@ import { TextEncodingError, TextReader, linesOf } from '@barnabas/common/text';
 import { CliError } from '../errors.js';
 import type { Terminal } from '../terminal/terminal.js';
 
+const MAX_CHARACTERS = 1_000_000;
+
 /** Fewer if the input ends before. Reads no further than it must: what writes the lines may go on. */
 export async function typedLines(terminal: Terminal, count: number): Promise<readonly string[]> {
   // What is typed comes line by line, and an empty line is too short to tell an encoding.
@@ -11,6 +13,10 @@ export async function typedLines(terminal: Terminal, count: number): Promise<rea
   try {
     for await (const chunk of terminal.stdin as AsyncIterable<Buffer>) {
       text += reader.push(chunk);
+      if (text.length > MAX_CHARACTERS)
+        throw new CliError(
+          `cannot read standard input: a line is longer than the limit of ${MAX_CHARACTERS} characters`,
+        );
       const lines = linesOf(`${text}|`);
       if (lines.length > count) return lines.slice(0, count);
     }

@@ -1,16 +1,17 @@
 /** The topics that names on the command line mean. A name with a character that topics cannot have is a pattern. */
 import type { Admin, TopicDescription } from '@barnabas/client';
+import { listUserTopics } from '@barnabas/client/internals';
 import { CliError, UsageError } from '../errors.js';
 
 const IS_PATTERN = /[^\w.-]/;
 
-/** Without names all topics; `internal` says whether those of the cluster are among them. Each topic comes once. */
+/** Without names all topics; `internal` says whether the internal ones are among them. Each topic comes once. */
 export async function chosenTopics(
   admin: Admin,
   names: readonly string[],
   internal: boolean,
 ): Promise<readonly TopicDescription[]> {
-  if (names.length === 0) return admin.listTopics({ internal });
+  if (names.length === 0) return internal ? admin.listTopics({ internal }) : listUserTopics(admin);
   const patterns = names.filter((name) => IS_PATTERN.test(name)).map(toPattern);
   const plain = names.filter((name) => !IS_PATTERN.test(name));
   const named = plain.length === 0 ? [] : await admin.describeTopics(plain);

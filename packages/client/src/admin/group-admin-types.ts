@@ -61,7 +61,7 @@ export interface PartitionLag extends GroupTopicPartition {
   readonly metadata: string;
   /** The high watermark; undefined where the leader could not be asked. */
   readonly logEndOffset: number | undefined;
-  /** Records not consumed; undefined where one of the two is not known. */
+  /** Unconsumed records, without transaction markers and aborted records; undefined if either offset is unknown. */
   readonly lag: number | undefined;
   /**
    * How long the first record that is not consumed has been waiting: now minus its timestamp, in

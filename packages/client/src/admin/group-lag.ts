@@ -65,7 +65,7 @@ function rowsOf({ group, offsets }: GroupOffsets): readonly Row[] {
 }
 
 function questionsOf({ partition: { topic, partition }, offset }: Row): readonly OffsetQuestion[] {
-  const end: OffsetQuestion = { topic, partition, spec: 'latest' };
+  const end: OffsetQuestion = { topic, partition, spec: 'latest', lagFrom: offset?.offset };
   return offset === undefined ? [end] : [end, { topic, partition, spec: { atOffset: offset.offset } }];
 }
 
@@ -93,6 +93,9 @@ function toLag(
   const logEndOffset = end instanceof BarnabasError ? undefined : end.offset;
   const committedOffset = offset?.offset;
   const isKnown = logEndOffset !== undefined && committedOffset !== undefined;
+  const counted = end instanceof BarnabasError ? undefined : end.lag;
+  // After an unclean election the log may end before the committed offset.
+  const lag = isKnown ? (counted ?? Math.max(0, logEndOffset - committedOffset)) : undefined;
   return {
     topic,
     topicId,
@@ -100,9 +103,9 @@ function toLag(
     committedOffset,
     metadata: offset?.metadata ?? '',
     logEndOffset,
-    // A log that has lost its end (an unclean election) may lie behind what was consumed.
-    lag: isKnown ? Math.max(0, logEndOffset - committedOffset) : undefined,
-    lagMs: first === undefined || first instanceof BarnabasError ? undefined : waitingMs(first, now),
+    lag,
+    lagMs:
+      counted === 0 ? 0 : first === undefined || first instanceof BarnabasError ? undefined : waitingMs(first, now),
     member,
     error,
   };

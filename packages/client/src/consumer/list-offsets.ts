@@ -28,10 +28,15 @@ export interface OffsetQuestion extends TopicPartition {
   /** Of the topic that is meant; absent: the one that has the name. */
   readonly topicId?: string | undefined;
   readonly spec: OffsetSpec;
+  /** With `latest`: a consumer's next offset, for which the result reports `lag`. */
+  readonly lagFrom?: number | undefined;
 }
 
 /** The offset is -1 where no record matches. */
-export interface FoundOffset extends TopicPartition, OffsetAndTimestamp {}
+export interface FoundOffset extends TopicPartition, OffsetAndTimestamp {
+  /** Records from `lagFrom` to the offset, without transaction markers and aborted records. Older brokers omit it. */
+  readonly lag?: number;
+}
 
 export interface ListOffsetsOptions {
   readonly isolationLevel: v1.IsolationLevel;
@@ -69,8 +74,8 @@ export async function listEachOffset(
   return results.map((result, index) => {
     if (result instanceof BarnabasError) return result;
     const { topic, partition } = questions[index] as OffsetQuestion;
-    const { offset, timestampMs, leaderEpoch } = result;
-    return { topic, partition, offset, timestamp: timestampMs, leaderEpoch };
+    const { offset, timestampMs, leaderEpoch, lag } = result;
+    return { topic, partition, offset, timestamp: timestampMs, leaderEpoch, ...(lag !== undefined && { lag }) };
   });
 }
 
@@ -84,8 +89,11 @@ function check({ topic, partition, spec }: OffsetQuestion): void {
   throw new BarnabasError('INVALID_REQUEST', `${asked}: ${what} from 0`);
 }
 
-function toEntry({ topic, topicId, partition, spec }: OffsetQuestion, currentLeaderEpoch = -1): v1.ListOffsetsEntry {
-  return { topic, topicId, partition, spec: toSpec(spec), currentLeaderEpoch };
+function toEntry(
+  { topic, topicId, partition, spec, lagFrom }: OffsetQuestion,
+  currentLeaderEpoch = -1,
+): v1.ListOffsetsEntry {
+  return { topic, topicId, partition, spec: toSpec(spec), currentLeaderEpoch, lagFrom };
 }
 
 function toSpec(spec: OffsetSpec): v1.ListOffsetsEntry['spec'] {

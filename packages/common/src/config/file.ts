@@ -9,6 +9,7 @@ import { ConfigError } from './error.js';
 import { flattenKeys } from './layers.js';
 import type { ConfigLayer } from './layers.js';
 import { looksLikeProperties, parseProperties } from './properties.js';
+import { yamlLimitProblem } from './yaml-limits.js';
 
 /** Loaded when a file is read: it takes longer to load than everything else that a client needs of common. */
 function yaml(): typeof Yaml {
@@ -45,6 +46,8 @@ export function propertiesLayer(text: string, name: string): ConfigLayer {
 
 /** The same from text; `name` is used in messages. */
 export function parseYaml(text: string, name: string): ConfigLayer {
+  const excess = yamlLimitProblem(text);
+  if (excess !== undefined) throw fileError(name, excess);
   const document = yaml().parseDocument(text, { schema: 'failsafe', prettyErrors: true });
   const [problem] = document.errors;
   if (problem !== undefined) throw fileError(name, `is not YAML: ${problem.message.split('\n')[0] ?? ''}`);

@@ -9,3 +9,4 @@ export * from './kafka-keys.js';
 export * from './layers.js';
 export * from './properties.js';
 export * from './types.js';
+export * from './yaml-limits.js';

@@ -1,4 +1,4 @@
-import { typedValue } from './config-values.js';
+import { humanValue, typedValue } from './config-values.js';
 
 test.each([
   ['retention.ms', '7d', '604800000'],
@@ -17,4 +17,14 @@ test.each([
   ['cleanup.policy', '7d', '7d'],
 ])('%s=%s is %s', (key, text, value) => {
   expect(typedValue(key, text)).toBe(value);
+});
+
+test.each([
+  ['retention.ms', '604800000', '7d'],
+  ['flush.ms', '5400500', '1h30m0.5s'],
+  ['log.retention.hours', '36', '1d12h'],
+  ['segment.bytes', '1073741824', '1 GiB'],
+  ['producer_byte_rate', '2500000', '2.5 MB'],
+])('%s=%s is shown as %s, which can be typed in', (key, value, shown) => {
+  expect([humanValue(key, value), typedValue(key, shown)]).toEqual([shown, value]);
 });

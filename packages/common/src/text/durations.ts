@@ -1,4 +1,5 @@
 /** Parses durations as people type them. */
+import { parseTypedTime } from './times.js';
 
 const DURATION = /^P(?=\d|T\d)(?:(\d+)W)?(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d{1,3})?)S)?)?$/;
 const UNITS_MS = [604_800_000, 86_400_000, 3_600_000, 60_000, 1_000] as const;
@@ -23,4 +24,16 @@ const MILLISECONDS = /^(\d{1,15}) ?ms$/i;
 export function parseSpan(text: string): number | undefined {
   const ms = MILLISECONDS.exec(text)?.[1];
   return ms === undefined ? (parseDuration(text) ?? total(SPAN.exec(text))) : Number(ms);
+}
+
+/**
+ * Milliseconds since the Unix epoch of a point in time as `parseTypedTime` takes it, or so long before `now`: `-1h30m`,
+ * `-P1D`.
+ */
+export function parseMoment(text: string, now: number): number | undefined {
+  if (text === 'now') return now;
+  const date = parseTypedTime(text);
+  if (date !== undefined) return date;
+  const ago = parseSpan(text.replace(/^-/, ''));
+  return ago === undefined ? undefined : Math.max(0, now - ago);
 }

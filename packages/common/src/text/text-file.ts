@@ -1,6 +1,7 @@
 /** Reads a text file that a person or a program has saved for this one, in whatever encoding it tells. */
-import { readFileSync } from 'node:fs';
+import { closeSync, openSync, readSync } from 'node:fs';
 import { TextEncodingError, decodeText } from './encoding.js';
+import { MAX_FILE_BYTES, tooLarge } from './limits.js';
 
 /** The message names the file, what is wrong, and where it can be mended how. */
 export class TextFileError extends Error {
@@ -26,14 +27,33 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 /** Throws a TextFileError and nothing else. */
 export function readTextFile(file: string | URL): string {
   try {
-    return decodeText(readFileSync(file));
+    return decodeText(readLimited(file));
   } catch (error) {
     throw textFileError(file, error);
   }
 }
 
+/** Reads in chunks, because a pipe or a device has no size to check beforehand. */
+function readLimited(file: string | URL): Buffer {
+  const descriptor = openSync(file, 'r');
+  try {
+    const chunks: Buffer[] = [];
+    for (let total = 0; total <= MAX_FILE_BYTES; ) {
+      const chunk = Buffer.allocUnsafe(64 * 1024);
+      const length = readSync(descriptor, chunk);
+      if (length === 0) return Buffer.concat(chunks);
+      chunks.push(chunk.subarray(0, length));
+      total += length;
+    }
+    throw new TextFileError(String(file), tooLarge(MAX_FILE_BYTES), undefined);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
 /** From what reading or decoding a file has thrown. */
 export function textFileError(file: string | URL, error: unknown): TextFileError {
+  if (error instanceof TextFileError) return error;
   const name = String(file);
   if (error instanceof TextEncodingError) return new TextFileError(name, error.message, undefined);
   const { code = 'failed' } = error as NodeJS.ErrnoException;

@@ -1,5 +1,5 @@
 /** Queries of HTTP requests, read strictly: what is missing, repeated or malformed is an INVALID_REQUEST that names it. */
-import { TIME_FORMS, parseTypedTime } from '@barnabas/common/text';
+import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 
 /** Node.js takes 16 KiB of address and headers. */
@@ -31,11 +31,12 @@ export class Parameters {
     return number;
   }
 
-  /** Milliseconds since 1970. */
+  /** Milliseconds since 1970, from any form that the command line accepts. */
   optionalTime(name: string): number | undefined {
     const value = this.optional(name);
-    const ms = value === undefined ? undefined : parseTypedTime(value);
-    if (value !== undefined && ms === undefined) throw illegal(`${name} must be a time: ${TIME_FORMS}`);
+    const ms = value === undefined ? undefined : parseMoment(value, Date.now());
+    if (value !== undefined && ms === undefined)
+      throw illegal(`${name} must be a time: ${TIME_FORMS}, or -1h30m for that long ago`);
     return ms;
   }
 

@@ -11,6 +11,7 @@ import type { ConnectionInfo } from '../catalog/connection.js';
 import { toCallerError } from '../errors.js';
 import { AGGREGATES } from '../expressions/aggregates.js';
 import { FUNCTIONS } from '../expressions/functions.js';
+import { namedSources } from '../language/ast.js';
 import type { Parameter, ParsedStatement, Statement } from '../language/ast.js';
 import { parseStatements } from '../language/parser.js';
 import type { SchemaDecoder } from '../planning/formats.js';
@@ -18,7 +19,7 @@ import type { Relation } from '../planning/relation.js';
 import { plan } from '../planning/union.js';
 import { explained } from '../rows/explain.js';
 import { FiniteQuery } from '../rows/query.js';
-import { QueryRunner, applicationOf } from '../running/query-runner.js';
+import { QueryRunner } from '../running/query-runner.js';
 import type { QueryRunnerParts } from '../running/query-runner.js';
 import { typeText } from '../values/types.js';
 import type { NamedType } from '../values/types.js';
@@ -29,6 +30,7 @@ import { catalogOf } from './catalog.js';
 import { Definitions, keyOf, textOfQuery } from './definitions.js';
 import type { Definition } from './definitions.js';
 import { insertSelect, setPaused, terminate } from './kept-queries.js';
+import { QueryLags } from './query-lag.js';
 import { schemaDecoder } from './schema-decoder.js';
 import { runSelect } from './select.js';
 import type { StatementParts } from './statement-parts.js';
@@ -70,12 +72,14 @@ export class SqlEngine {
   readonly #state: SharedState<Definitions>;
   readonly #runner: QueryRunner;
   readonly #system: SystemCatalog;
+  readonly #lags: QueryLags;
   #looking: Timer | undefined;
   #following: Timer | undefined;
   #stopListening: (() => void) | undefined;
 
   constructor(parts: SqlEngineParts) {
     this.#parts = parts;
+    this.#lags = new QueryLags(parts.client, parts.nowMs);
     this.#system = new SystemCatalog(parts.nowMs);
     this.#runner = new QueryRunner({ ...parts, schemas: schemaDecoder(parts.client) });
     const { router, topic, makeTopic, runsQueries } = parts;
@@ -187,7 +191,11 @@ export class SqlEngine {
         const connection = { ...info, catalog: await this.#system.read(asked), nowMs: nowMs() };
         const ofPostgres = connection.catalog.isAsked ? 'catalog' : 'postgres';
         const naming = options.connection === undefined ? 'unique' : ofPostgres;
+        // Measured first: a query that catches up during the SELECT has still left its result incomplete.
+        const read = statement.select.emit === 'CHANGES' ? [] : namedSources(statement.select).map(({ name }) => name);
+        const notices = await this.#lags.notices(read, definitions);
         yield* runSelect(statement.select, { caller, catalog, schemas, maxBytes, fromBeginning, connection, naming });
+        yield* notices.map((notice) => message(notice));
         return;
       }
       case 'create': {
@@ -328,38 +336,19 @@ export class SqlEngine {
       return;
     }
     const queries = definitions.filter((one) => one.query !== undefined && showsSources(one, definitions));
-    const lags = await this.#lags(queries);
-    const rows = queries.map((definition) => {
+    const lags = await Promise.all(queries.map((one) => this.#lags.of(one, definitions)));
+    const rows = queries.map((definition, at) => {
       const { state, skipped, problem } = this.#runner.stateOf(definition);
       return [
         definition.relation.name,
         state,
-        lags.get(applicationOf(definition)) ?? null,
+        lags[at]?.records ?? null,
         skipped,
         problem ?? '',
         definition.query === undefined ? '' : textOfQuery(definition.query),
       ];
     });
     yield* tableOf(['name', 'state', 'records behind', 'left out', 'problem', 'query'], rows);
-  }
-
-  async #lags(queries: readonly Definition[]): Promise<ReadonlyMap<string, number>> {
-    const found = new Map<string, number>();
-    for (const id of queries.map(applicationOf)) {
-      const lags = await this.#parts.client
-        .admin()
-        .groupLag([id])
-        .catch(() => []);
-      for (const { groupId, partitions } of lags) {
-        // Internal topics end with markers of transactions, which no one reads.
-        const inputs = partitions.filter(({ topic }) => !topic.startsWith(`${groupId}-`));
-        found.set(
-          groupId,
-          inputs.reduce((sum, { lag }) => sum + (lag ?? 0), 0),
-        );
-      }
-    }
-    return found;
   }
 }
 

@@ -1,4 +1,5 @@
 /** What pg_catalog and information_schema tell a caller: the topics, streams and tables that it may see. */
+import { listUserTopics } from '@barnabas/client/internals';
 import { Catalog } from '../catalog/catalog.js';
 import type { CatalogColumn, CatalogTable } from '../catalog/catalog.js';
 import type { ConnectionInfo } from '../catalog/connection.js';
@@ -17,8 +18,6 @@ const MAX_SAMPLED = 100;
 const SAMPLED_AT_ONCE = 8;
 /** Columns of a topic that has no definition are asked for several times by one program. */
 const REMEMBERED_MS = 30_000;
-/** Topics in which kept queries have their state. */
-const OF_QUERIES = /^sql-.*-(changelog|repartition)$/;
 const WITH_COLUMNS = new Set(['pg_catalog.pg_attribute', 'information_schema.columns']);
 
 interface Remembered {
@@ -54,9 +53,9 @@ export class SystemCatalog {
         into === undefined ? [[name.toLowerCase(), { name, columns, isKeyed: kind === 'TABLE' }] as const] : [],
       ),
     );
-    const others = (await caller.client.admin().listTopics())
+    const others = (await listUserTopics(caller.client.admin()))
       .map(({ name }) => name)
-      .filter((name) => !OF_QUERIES.test(name) && !name.startsWith('_') && !known.has(name.toLowerCase()));
+      .filter((name) => !name.startsWith('_') && !known.has(name.toLowerCase()));
     const tables: readonly CatalogTable[] = [...known.values(), ...others.map((name) => ({ name, columns: [] }))];
     if (!places.some((place) => WITH_COLUMNS.has(place ?? ''))) return new Catalog({ tables, ...common });
     const { oids } = new Catalog({ tables, ...common });

@@ -5,7 +5,7 @@
 import { SqlError } from '../errors.js';
 import type { Call } from '../language/ast.js';
 import { stringifyJson } from '@barnabas/protocol';
-import { toJson, wholeNumber } from '../values/convert.js';
+import { finiteNumber, toJson, wholeNumber } from '../values/convert.js';
 import { BIGINT, BOOLEAN, BYTES, DOUBLE, isNumeric, NUMERIC, typeText, variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import { collectedAggregate } from './collected-aggregates.js';
@@ -96,6 +96,12 @@ interface Sum {
   readonly count: number;
 }
 
+/** Values that are not finite numbers are ignored like NULL: in a sum that is kept, one NaN would stay forever. */
+function ifFinite(value: unknown, state: never, change: Aggregate['remove']): unknown {
+  const number = finiteNumber(value);
+  return number === undefined ? state : change?.(state, number);
+}
+
 const sum: Make = (type, at) => {
   if (!isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
     throw new SqlError(`${typeText(type)} has no sum`, at);
@@ -112,7 +118,12 @@ const sum: Make = (type, at) => {
     merge: (a: Sum, b: Sum) => ({ sum: add(a.sum, b.sum), count: a.count + b.count }),
     give: (state: Sum) => (state.count === 0 ? null : state.sum),
   };
-  return type.kind === 'JSON' ? aggregate : withListedBatch(aggregate, type);
+  const finite: WithoutBatch = {
+    ...aggregate,
+    add: (state, value) => ifFinite(value, state, aggregate.add),
+    remove: (state, value) => ifFinite(value, state, aggregate.remove),
+  };
+  return type.kind === 'JSON' ? finite : withListedBatch(kind === DOUBLE ? finite : aggregate, type);
 };
 
 const average: Make = (type, at) => {
@@ -127,12 +138,18 @@ const IN_ORDER: ReadonlySet<SqlType['kind']> = new Set([
   ...(['BOOLEAN', 'INTEGER', 'BIGINT', 'VARCHAR', 'BYTES', 'TIMESTAMP'] as const),
 ]);
 
+const isOrderedNumber = (value: unknown): boolean =>
+  typeof value === 'bigint' || (typeof value === 'number' && !Number.isNaN(value));
+
 const extreme =
   (sign: 1 | -1): Make =>
   (type) => {
     const better = (a: unknown, b: unknown): unknown => {
       if (a === null || b === null) return a ?? b;
-      return (orderOf(b, a) ?? 0) * sign < 0 ? b : a;
+      const order = orderOf(b, a);
+      // Among values that cannot be compared, a number is preferred, whichever came first.
+      if (order === undefined) return isOrderedNumber(b) || Number.isNaN(a) ? b : a;
+      return order * sign < 0 ? b : a;
     };
     const aggregate = { result: type, state: type, empty: null, add: better, merge: better, give: itself };
     if (type.kind === 'DOUBLE') return withListedBatch(aggregate, type);
@@ -201,8 +218,8 @@ export const AGGREGATES: readonly { readonly name: string; readonly text: string
     text: 'How many there are; COUNT(*) counts rows, COUNT(DISTINCT x) different values: exactly up to 511, then to about 1.6 %.',
     make: count,
   },
-  { name: 'SUM', text: 'The sum.', make: sum },
-  { name: 'AVG', text: 'The mean.', make: average },
+  { name: 'SUM', text: 'The sum. Values that are not finite numbers are ignored.', make: sum },
+  { name: 'AVG', text: 'The mean. Values that are not finite numbers are ignored.', make: average },
   { name: 'MIN', text: 'The least.', make: extreme(1) },
   { name: 'MAX', text: 'The greatest.', make: extreme(-1) },
   { name: 'BOOL_AND', text: 'Whether all are true.', make: ofTruths((a, b) => a && b) },

@@ -3,7 +3,7 @@
  * them behind those that kept queries have too.
  */
 import { SqlError } from '../errors.js';
-import { cast, toJson } from '../values/convert.js';
+import { cast, finiteNumber, toJson } from '../values/convert.js';
 import { DOUBLE, isNumeric, JSON_TYPE, NUMERIC, typeText, VARCHAR, variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 
@@ -25,9 +25,10 @@ const firstOf = (types: readonly SqlType[]): SqlType => types[0] ?? VARCHAR;
 
 function variance(rows: readonly Given[], isOfAll: boolean): number | null {
   // From the first one, so that equal values differ by nothing.
-  const values = rows.map(([value]) => Number(value) - Number(rows[0]?.[0]));
+  const numbers = rows.flatMap(([value]) => finiteNumber(value) ?? []);
+  const values = numbers.map((value) => value - (numbers[0] ?? 0));
   const count = values.length - (isOfAll ? 0 : 1);
-  if (count === 0) return null;
+  if (count <= 0) return null;
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
   return values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / count;
 }
@@ -44,8 +45,9 @@ const spread = (
   parameters: 1,
   result: (types, at) => {
     const type = firstOf(types);
-    if (!isNumeric(type) && type.kind !== 'NULL') throw new SqlError(`${typeText(type)} has no ${name}`, at);
-    return type.kind === 'DOUBLE' && variantOf(type) !== 'numeric' ? DOUBLE : NUMERIC;
+    if (!isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
+      throw new SqlError(`${typeText(type)} has no ${name}`, at);
+    return type.kind === 'JSON' || (type.kind === 'DOUBLE' && variantOf(type) !== 'numeric') ? DOUBLE : NUMERIC;
   },
   compute,
 });

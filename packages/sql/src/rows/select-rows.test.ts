@@ -20,6 +20,7 @@ const relation = (name: string, kind: Relation['kind'], columns: Readonly<Record
 const RELATIONS = [
   relation('orders', 'STREAM', { customer: 'BIGINT', total: 'BIGINT' }),
   relation('customers', 'TABLE', { id: 'BIGINT', name: 'VARCHAR', boss: 'BIGINT' }),
+  relation('inns', 'STREAM', { rating: 'JSON', price: 'DOUBLE' }),
   relation('payments', 'STREAM', { customer: 'BIGINT', paid: 'BIGINT' }),
 ];
 const MINUTE = 60_000;
@@ -30,6 +31,10 @@ const record = (topic: string, value: object | null, key: number | null = null, 
   value: value === null ? null : Buffer.from(JSON.stringify(value)),
 });
 const records = [
+  record('inns', { rating: 'not rated', price: 'NaN' }),
+  record('inns', { rating: 4, price: 1 }),
+  record('inns', { rating: [7], price: 3 }),
+  record('inns', { rating: 5 }),
   record('orders', { customer: 1, total: 10 }),
   record('orders', { customer: 2, total: 20 }, null, 60),
   record('orders', { customer: 1, total: 30 }, null, 61),
@@ -191,4 +196,11 @@ test('a value and a list with NULL inside are no equals', async () => {
   expect(await run("SELECT nullif(ARRAY[NULL, 'a'], NULL), ARRAY[NULL, 1] = ARRAY[NULL, 1]")).toEqual([
     [[null, 'a'], true],
   ]);
+});
+
+test('aggregates ignore values that are not numbers, even if such a value comes first', async () => {
+  const of = (column: string) => ['avg', 'sum', 'min', 'max', 'var_pop'].map((name) => `${name}(${column})`).join(', ');
+  expect(await run(`SELECT ${of('rating')} FROM inns`)).toEqual([[4.5, 9, 4, 5, 0.25]]);
+  expect(await run(`SELECT ${of('price')} FROM inns`)).toEqual([[2, 4, 1, 3, 1]]);
+  expect(await run('SELECT sum(rating) OVER () FROM inns LIMIT 1')).toEqual([[9]]);
 });

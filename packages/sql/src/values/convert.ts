@@ -91,6 +91,12 @@ export function exactNumber(value: unknown): number | bigint | undefined {
   return INTEGER_TEXT.test(value) ? BigInt(value.trim().replace(/^\+/, '')) : toDouble(value);
 }
 
+/** A finite number, or a text that is one; undefined for anything else. */
+export function finiteNumber(value: unknown): number | undefined {
+  const number = Number(exactNumber(value));
+  return Number.isFinite(number) ? number : undefined;
+}
+
 function toDouble(text: string): number | undefined {
   if (NUMBER_TEXT.test(text)) return Number(text);
   return /^(NaN|-?Infinity)$/.test(text) ? Number(text) : undefined;

@@ -1,6 +1,7 @@
 /** Checks what a document declares against the description of its fields. */
 import { ConfigError, meantName, unknownKey } from '@barnabas/common/config';
 import type { ConfigDefinition, ConfigKeys } from '@barnabas/common/config';
+import { typedValue, typedValues } from '@barnabas/common/text';
 import type { Among, Field, ObjectField, SettingsField, TextField, TextsField } from './fields.js';
 
 export type Path = readonly (string | number)[];
@@ -20,7 +21,9 @@ export function checkField(field: Field, value: unknown, path: Path): readonly F
     case 'text':
       return checkText(field, value, refuse);
     case 'whole': {
-      const isRight = Number.isSafeInteger(value) && Number(value) >= field.min && Number(value) <= field.max;
+      const number =
+        field.isSize === true && typeof value === 'string' ? Number(typedValue('.bytes', value) || Number.NaN) : value;
+      const isRight = Number.isSafeInteger(number) && Number(number) >= field.min && Number(number) <= field.max;
       return isRight ? [] : refuse(`a whole number from ${field.min} to ${field.max}`);
     }
     case 'boolean':
@@ -118,7 +121,7 @@ function checkSettings({ definitions }: SettingsField, values: Values, path: Pat
       return [{ path: at, text: `${key} is a text, with commas between: "${value.join(',')}"` }];
     }
     try {
-      definition.parsePartial({ [key]: value });
+      definition.parsePartial(typedValues({ [key]: value }));
       return [];
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
@@ -130,7 +133,7 @@ function checkSettings({ definitions }: SettingsField, values: Values, path: Pat
 /** Checked settings as the cluster keeps and shows them. */
 export function settingsAsTexts(definition: unknown, values: Values = {}): Readonly<Record<string, string>> {
   const keys = definition as ConfigDefinition<ConfigKeys>;
-  const read = keys.parsePartial(values) as Values;
+  const read = keys.parsePartial(typedValues(values)) as Values;
   return Object.fromEntries(Object.entries(read).map(([key, value]) => [key, keys.format(key, value) ?? '']));
 }
 

@@ -23,6 +23,8 @@ export interface WholeField extends Described {
   readonly type: 'whole';
   readonly min: number;
   readonly max: number;
+  /** A number of bytes, which files may also give with a unit, as in `10GB`. */
+  readonly isSize?: true;
 }
 
 export interface BooleanField extends Described {

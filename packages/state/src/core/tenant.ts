@@ -16,7 +16,7 @@ const LIMITS = { topics: 'max.topics', partitions: 'max.partitions', storedBytes
 export interface TenantSpec {
   readonly prefix?: string;
   readonly users?: readonly string[];
-  readonly limits?: Readonly<Partial<Record<keyof typeof LIMITS, number>>>;
+  readonly limits?: Readonly<Partial<Record<keyof typeof LIMITS, number | string>>>;
   readonly quotas?: Values;
 }
 
@@ -39,7 +39,7 @@ export const tenantFields: ObjectField = {
       fields: {
         topics: limit('Topics.'),
         partitions: limit('Partitions of all its topics.'),
-        storedBytes: limit('Bytes in all its topics.'),
+        storedBytes: { ...limit('Bytes in all its topics.'), isSize: true },
       },
     },
     quotas: settings('What its users may take of each node together. All others are taken away.', sharedQuotas),

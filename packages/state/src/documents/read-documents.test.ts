@@ -69,3 +69,13 @@ test("a connector's file of Kafka Connect declares it, with its values as they a
   });
   expect(read('{"name":"a","config":{"name":"b","connector.class":"FileSource"}}').problems).toHaveLength(1);
 });
+
+test('durations and sizes may have units, as on the command line', () => {
+  const document = (kind: string, spec: string) =>
+    `{apiVersion: barnabas.internal/v1, kind: ${kind}, metadata: {name: a}, spec: ${spec}}`;
+  const text = [
+    document('Topic', '{config: {retention.ms: 7d, max.message.bytes: 2MB}}'),
+    document('Tenant', '{limits: {storedBytes: 10GB}, quotas: {producer_byte_rate: 1MiB}}'),
+  ].join('\n---\n');
+  expect(readDocuments([{ file: 'a.yaml', text }]).problems).toEqual([]);
+});

@@ -3,7 +3,7 @@
  * counted and left out, since a directory holds them too; Secrets among them serve passwords. A connector's file of Kafka
  * Connect declares it as well.
  */
-import { looksLikeProperties, parseProperties } from '@barnabas/common/config';
+import { looksLikeProperties, parseProperties, yamlLimitProblem } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { LineCounter, isMap, isNode, isScalar, isSeq, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
@@ -61,6 +61,11 @@ class Reader implements ReadDocuments {
     if (looksLikeProperties(text)) {
       const values = Object.fromEntries(parseProperties(text).map(({ key, value }) => [key, value]));
       this.#object(file, values, [], { whereOf: () => `${file}:1`, writtenAt: () => undefined });
+      return;
+    }
+    const excess = yamlLimitProblem(text);
+    if (excess !== undefined) {
+      this.problems.push({ where: file, object: undefined, text: `the file ${excess}` });
       return;
     }
     const lines = new LineCounter();

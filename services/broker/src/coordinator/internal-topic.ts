@@ -76,8 +76,9 @@ export class InternalTopic {
     if (created) {
       const { replicationFactor: replicas } = result;
       logger.info(`${name} was made`, { partitions: result.partitions, replicationFactor: replicas });
-      if (replicas < replicationFactor) {
-        logger.warn(`${name} has fewer replicas than it should, as few brokers serve`, {
+      // A cluster of one broker is a trial or a single server, and has no replication by design.
+      if (replicas < replicationFactor && source.image.brokers.size > 1) {
+        logger.warn(`${name} has fewer replicas than configured, because too few brokers are available`, {
           action: `start more brokers and raise it with barnabas reassign, or lower ${replicationKey}`,
           replicationFactor: replicas,
           wanted: replicationFactor,

@@ -15,6 +15,7 @@ import { NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { refusals } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
+import { recordLag } from './record-lag.js';
 import { ReplicaReads } from './replica-reads.js';
 import type { ReplicaReadParts } from './replica-reads.js';
 
@@ -99,9 +100,17 @@ export class ReplicaLog implements LogReads {
       if (currentLeaderEpoch > replica.leaderEpoch) {
         throw refusals.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
       }
-      const found = await find(entry, isolationLevel, replica, await driver.openForReading(replica));
+      const log = await driver.openForReading(replica);
+      const found = await find(entry, isolationLevel, replica, log);
       const { offset, timestamp, leaderEpoch } = found ?? NOTHING;
-      return { topic, partition, offset, timestampMs: timestamp, leaderEpoch, error: undefined };
+      const result = { topic, partition, offset, timestampMs: timestamp, leaderEpoch, error: undefined };
+      if (entry.lagFrom === undefined || entry.spec?.$case !== 'latest') return result;
+      const lag = await recordLag(log, entry.lagFrom, offset, replica.lastStableOffset).catch((error: unknown) => {
+        if (!(error instanceof BarnabasError)) throw error;
+        // Retention may delete the records during the count. The end offset is still valid.
+        return undefined;
+      });
+      return { ...result, lag };
     } catch (error) {
       if (error instanceof InvariantError) throw error;
       const refused = errorToProto(toBarnabasError(error));

@@ -138,13 +138,13 @@ async function recordsBehind(
 ): Promise<readonly { readonly commit: Commit; readonly records: number }[]> {
   const ends = await ask(
     router,
-    commits.map((commit) => ({ ...placeOf(commit), spec: 'latest' })),
+    commits.map((commit) => ({ ...placeOf(commit), spec: 'latest', lagFrom: commit.offset })),
   );
   return commits.flatMap((commit, index) => {
     const end = ends[index];
     if (end === undefined || end instanceof BarnabasError) return [];
     // A log that has lost its end (an unclean election) may lie behind what was consumed.
-    return [{ commit, records: Math.max(0, end.offset - commit.offset) }];
+    return [{ commit, records: end.lag ?? Math.max(0, end.offset - commit.offset) }];
   });
 }
 

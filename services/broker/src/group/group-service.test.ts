@@ -109,7 +109,7 @@ describe('the topic', () => {
     expect(broker.controller.internalTopicRequests).toEqual([]);
   });
 
-  test('with fewer replicas than it should have is spoken of in the log', async () => {
+  test('causes no warning about its replicas in a cluster of one broker', async () => {
     const lines: string[] = [];
     const logger: Logger = {
       ...silentLogger,
@@ -118,7 +118,7 @@ describe('the topic', () => {
     };
     await start({ logger });
     await ready('g');
-    expect(lines).toEqual(['__consumer_offsets has fewer replicas than it should, as few brokers serve']);
+    expect(lines).toEqual([]);
   });
 });
 

@@ -173,20 +173,33 @@ async function describePartitions(
     const topic = coordinator.image.topics.withId(partition.place.topicId)?.name;
     return topic === undefined || partition.startOffset < 0 ? [] : [{ topic, partition }];
   });
-  const questions = known.map(({ topic, partition: { place } }) => ({
+  const questions = known.map(({ topic, partition: { place, progress } }) => ({
     topic,
     topicId: place.topicId,
     partition: place.partition,
     spec: 'latest' as const,
+    lagFrom: progress.finishedTo,
   }));
   const isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED;
   const ends = await listOffsets(router, questions, { isolationLevel, timeoutMs: END_OFFSETS_MS }).catch(() => []);
-  return known.map(({ topic, partition }, index) => describePartition(topic, partition, ends[index]?.offset ?? -1));
+  return known.map(({ topic, partition }, index) => {
+    const { offset = -1, lag } = ends[index] ?? {};
+    const lagFrom = questions[index]?.lagFrom ?? 0;
+    // Markers that the group has read past are finished already. Those after them are counted by the leader.
+    const markers =
+      lag === undefined || partition.progress.finishedTo !== lagFrom ? 0 : Math.max(0, offset - lagFrom - lag);
+    return describePartition(topic, partition, offset, markers);
+  });
 }
 
-function describePartition(topic: string, partition: SharePartition, endOffset: number): v1.ShareGroupPartition {
+function describePartition(
+  topic: string,
+  partition: SharePartition,
+  endOffset: number,
+  markers: number,
+): v1.ShareGroupPartition {
   const { startOffset, progress, acquired, waiting, oldestTimestampMs } = partition;
-  const depth = endOffset < 0 ? -1 : Math.max(0, endOffset - startOffset - progress.finishedAhead);
+  const depth = endOffset < 0 ? -1 : Math.max(0, endOffset - startOffset - progress.finishedAhead - markers);
   return {
     topic,
     partition: partition.place.partition,

@@ -63,6 +63,17 @@ export class Progress {
     return count;
   }
 
+  /** The offset after the last record that is finished. */
+  get finishedTo(): number {
+    let end = this.#startOffset;
+    for (const [number, { finished }] of this.#pages) {
+      let index = PAGE_RECORDS;
+      while (index > 0 && !hasBit(finished, index - 1)) index -= 1;
+      if (index > 0) end = Math.max(end, number * PAGE_RECORDS + index);
+    }
+    return end;
+  }
+
   /** Records that are to be written to the dead letter topic. */
   *dead(): Generator<readonly [offset: number, tried: Try]> {
     for (const { tries } of this.#pages.values()) {

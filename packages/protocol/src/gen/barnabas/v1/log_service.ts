@@ -510,7 +510,11 @@ export interface ListOffsetsEntry {
    * The topic's id, where the client knows which topic it means; absent or empty: the one that has the name
    * there. Otherwise INCONSISTENT_TOPIC_ID, as for FetchSubscribe.
    */
-  topicId?: string | undefined;
+  topicId?:
+    | string
+    | undefined;
+  /** With `latest`: a consumer's next offset, for which the result reports `lag`. Ignored with other specs. */
+  lagFrom?: number | undefined;
 }
 
 /** Answers. */
@@ -532,7 +536,15 @@ export interface ListOffsetsResult {
   /** Leader epoch of the record found; -1 if unknown. */
   leaderEpoch: number;
   /** Absent on success. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /**
+   * The number of records from `lag_from`, or from the log start if that is later, to `offset`. Transaction markers and
+   * aborted records are not counted; beyond the first megabyte their share is estimated. Absent without `lag_from`, and
+   * from older brokers: subtract the offsets then.
+   */
+  lag?: number | undefined;
 }
 
 /** Asks for a producer id. */
@@ -2670,7 +2682,14 @@ export const ListOffsetsRequest = {
 };
 
 function createBaseListOffsetsEntry(): ListOffsetsEntry {
-  return { topic: "", partition: 0, spec: undefined, currentLeaderEpoch: undefined, topicId: undefined };
+  return {
+    topic: "",
+    partition: 0,
+    spec: undefined,
+    currentLeaderEpoch: undefined,
+    topicId: undefined,
+    lagFrom: undefined,
+  };
 }
 
 export const ListOffsetsEntry = {
@@ -2715,6 +2734,9 @@ export const ListOffsetsEntry = {
     }
     if (message.topicId !== undefined) {
       writer.uint32(74).string(message.topicId);
+    }
+    if (message.lagFrom !== undefined) {
+      writer.uint32(112).int64(message.lagFrom);
     }
     return writer;
   },
@@ -2817,6 +2839,13 @@ export const ListOffsetsEntry = {
 
           message.topicId = reader.string();
           continue;
+        case 14:
+          if (tag !== 112) {
+            break;
+          }
+
+          message.lagFrom = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2884,6 +2913,7 @@ export const ListOffsetsEntry = {
     }
     message.currentLeaderEpoch = object.currentLeaderEpoch ?? undefined;
     message.topicId = object.topicId ?? undefined;
+    message.lagFrom = object.lagFrom ?? undefined;
     return message;
   },
 };
@@ -2934,7 +2964,7 @@ export const ListOffsetsResponse = {
 };
 
 function createBaseListOffsetsResult(): ListOffsetsResult {
-  return { topic: "", partition: 0, offset: 0, timestampMs: 0, leaderEpoch: 0, error: undefined };
+  return { topic: "", partition: 0, offset: 0, timestampMs: 0, leaderEpoch: 0, error: undefined, lag: undefined };
 }
 
 export const ListOffsetsResult = {
@@ -2956,6 +2986,9 @@ export const ListOffsetsResult = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.lag !== undefined) {
+      writer.uint32(56).int64(message.lag);
     }
     return writer;
   },
@@ -3009,6 +3042,13 @@ export const ListOffsetsResult = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.lag = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3029,6 +3069,7 @@ export const ListOffsetsResult = {
     message.timestampMs = object.timestampMs ?? 0;
     message.leaderEpoch = object.leaderEpoch ?? 0;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.lag = object.lag ?? undefined;
     return message;
   },
 };
