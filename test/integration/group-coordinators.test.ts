@@ -37,7 +37,6 @@ beforeEach(async () => {
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],
-    config: { 'broker.session.timeout.ms': 1_000 },
   });
   quorum = { 'controller.quorum.voters': `1@${addressOf(controller, 'controller')}` };
   await Promise.all(BROKERS.map(startBroker));

@@ -38,7 +38,6 @@ beforeEach(async () => {
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],
-    config: { 'broker.session.timeout.ms': 1_000 },
   });
   quorum = { 'controller.quorum.voters': `1@${addressOf(controller, 'controller')}` };
   brokers = await Promise.all(BROKERS.map(startBroker));
@@ -121,7 +120,8 @@ test('a replica that is corrupt is found when it is read, hands over, and is fet
   const expected = numbers(300).map((n) => `record ${n}`);
   // The reader follows to the next leader and misses nothing.
   expect((await readAll(client, 'rot', 1)).map(({ value }) => value)).toEqual(expected);
-  expect((await partitionOf('rot')).leader).toBe(sound);
+  // The gateway may learn of the new leader after the reader does.
+  await until(async () => (await partitionOf('rot')).leader === sound);
 
   // Once it has fetched the log again, it may lead.
   await isrIs('rot', [rotten, sound]);

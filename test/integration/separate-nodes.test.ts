@@ -3,6 +3,7 @@ import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import type { RunningNode } from '@barnabas/cli/node';
 import { v1 } from '@barnabas/protocol';
+import { until } from '../support/until.js';
 import { addressOf, Nodes, readAll } from '../support/nodes';
 
 const PARTITIONS = 6;
@@ -184,21 +185,20 @@ test('a configuration that is altered takes effect: larger batches are refused, 
   const resource = { type: 'topic', name: 'limited' } as const;
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: 'max.message.bytes', value: '1000' }] }]);
   // The broker follows the metadata log; until it has seen the change it takes what it took before.
-  const refused = await eventually(produce, (outcome) => outcome instanceof Error);
+  const refused = await until(
+    () =>
+      produce().then(
+        () => false,
+        (error: unknown) => error,
+      ),
+    'a rejected write',
+  );
   expect(refused).toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
   expect(String(refused)).toMatch(/max\.message\.bytes|1000/);
 
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: 'max.message.bytes', op: 'delete' }] }]);
-  await eventually(produce, (outcome) => !(outcome instanceof Error));
+  await until(produce, { what: 'an accepted write', retryErrors: true });
 });
-
-/** Does it again until what comes of it, a value or an error, is as wanted. */
-async function eventually<T>(act: () => Promise<T>, wanted: (outcome: unknown) => boolean): Promise<unknown> {
-  for (;;) {
-    const outcome: unknown = await act().catch((error: unknown) => error);
-    if (wanted(outcome)) return outcome;
-  }
-}
 
 /** What a stream has delivered, to be waited for. */
 class Watched<T> {

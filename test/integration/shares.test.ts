@@ -19,7 +19,7 @@ beforeEach(async () => {
   const controller = await nodes.start({
     name: 'controller',
     roles: ['controller'],
-    config: { ...SAFE, 'broker.session.timeout.ms': 1_000 },
+    config: SAFE,
   });
   const config = {
     ...SAFE,

@@ -66,7 +66,7 @@ function temporaryDirectory(): string {
   return directory;
 }
 
-/** Each failure reports the lines since the previous report. */
+/** Keeps the last lines of the log. Each report empties it. */
 function reportedLogger(name: string): Logger {
   const lines: (readonly unknown[])[] = [];
   reportOnFailure(() => {

@@ -45,6 +45,8 @@ module.exports = class extends TestEnvironment {
     // For a debugger, or a run at idle priority: replaces every timeout, including those that tests set themselves.
     const timeout = Number(process.env.TEST_TIMEOUT_MS);
     if (timeout > 0 && (name === 'test_fn_start' || name === 'hook_start')) (hook ?? test).timeout = timeout;
+    // Reports return what is new since their last call, so a failure does not show the logs of earlier tests.
+    if (name === 'test_done') for (const report of this.#scope.reports) report();
     if (name !== 'test_fn_failure' && name !== 'hook_failure') return;
     const reports = [...this.#scope.reports].map((report) => report()).filter((text) => text !== '');
     if (reports.length > 0) this.global.console.log([`Failed: ${test?.name ?? 'a hook'}`, ...reports].join('\n\n'));

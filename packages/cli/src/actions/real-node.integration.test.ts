@@ -18,6 +18,8 @@ beforeAll(async () => {
   root = mkdtempSync(path.join(tmpdir(), 'barnabas-cli-'));
   node = await startTestNode({
     dataDir: root,
+    // The tests of `log dump` copy single partitions of the running node, so records must be in the partition's files.
+    config: { 'barnabas.log.journal.bytes': 0 },
   });
 });
 afterEach(async () => {
@@ -299,7 +301,7 @@ describe('log dump', () => {
     client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
     await client.admin().alterGroupOffsets('dumpers', [{ topic: 'foreign', partition: 0, offset: 1 }]);
     const logs = path.join(root, 'broker');
-    const offsets = `${CONSUMER_OFFSETS_TOPIC}-${coordinatorPartition('dumpers', 50)}.`;
+    const offsets = `${CONSUMER_OFFSETS_TOPIC}-${coordinatorPartition('dumpers', 3)}.`;
     const log = readdirSync(logs).find((name) => name.startsWith(offsets)) ?? 'missing';
     const dumped = await run(['log', 'dump', path.join(logs, log), '--records']);
     const lines = dumped.out.split('\n').filter((line) => line.includes('"offsetCommit"'));
