@@ -2149,8 +2149,12 @@ type ConsumerGroupHeartbeatRequest struct {
 	// The member is removed when it has been silent for so long, in milliseconds; the nearest that group.min.session.timeout.ms
 	// and group.max.session.timeout.ms allow. Absent: as long as all members of the group.
 	SessionTimeoutMs *int32 `protobuf:"varint,18,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3,oneof" json:"session_timeout_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Set in every heartbeat by a node that serves the member's Subscribe stream. If such a member misses a heartbeat while
+	// another one joins with its instance id, or with its client id, host and subscription, the client is assumed to have
+	// reconnected: the silent member gives up its partitions after 3,000 ms more instead of the session timeout.
+	Relayed       *bool `protobuf:"varint,19,opt,name=relayed,proto3,oneof" json:"relayed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConsumerGroupHeartbeatRequest) Reset() {
@@ -2307,6 +2311,13 @@ func (x *ConsumerGroupHeartbeatRequest) GetSessionTimeoutMs() int32 {
 		return *x.SessionTimeoutMs
 	}
 	return 0
+}
+
+func (x *ConsumerGroupHeartbeatRequest) GetRelayed() bool {
+	if x != nil && x.Relayed != nil {
+		return *x.Relayed
+	}
+	return false
 }
 
 // What a member that needs state for its partitions has the state for.
@@ -5138,7 +5149,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\tpartition\x18\x01 \x01(\v2\x1b.barnabas.v1.GroupPartitionR\tpartition\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\x19\n" +
 	"\x05topic\x18\x03 \x01(\tH\x00R\x05topic\x88\x01\x01B\b\n" +
-	"\x06_topic\"\xc6\a\n" +
+	"\x06_topic\"\xf1\a\n" +
 	"\x1dConsumerGroupHeartbeatRequest\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12!\n" +
@@ -5162,7 +5173,8 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\fsame_pattern\x18\x10 \x01(\bH\tR\vsamePattern\x88\x01\x01\x127\n" +
 	"\x05ready\x18\x11 \x01(\v2\x1c.barnabas.v1.ReadyPartitionsH\n" +
 	"R\x05ready\x88\x01\x01\x121\n" +
-	"\x12session_timeout_ms\x18\x12 \x01(\x05H\vR\x10sessionTimeoutMs\x88\x01\x01B\x0e\n" +
+	"\x12session_timeout_ms\x18\x12 \x01(\x05H\vR\x10sessionTimeoutMs\x88\x01\x01\x12\x1d\n" +
+	"\arelayed\x18\x13 \x01(\bH\fR\arelayed\x88\x01\x01B\x0e\n" +
 	"\f_instance_idB\n" +
 	"\n" +
 	"\b_rack_idB\f\n" +
@@ -5176,7 +5188,9 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\f_same_topicsB\x0f\n" +
 	"\r_same_patternB\b\n" +
 	"\x06_readyB\x15\n" +
-	"\x13_session_timeout_ms\"N\n" +
+	"\x13_session_timeout_msB\n" +
+	"\n" +
+	"\b_relayed\"N\n" +
 	"\x0fReadyPartitions\x12;\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x1b.barnabas.v1.GroupPartitionR\n" +

@@ -682,7 +682,12 @@ type TransactRequest struct {
 	// transaction. 1 to 255 characters, in the first message, not with `prepare` (INVALID_REQUEST). Absent: a call is a
 	// duplicate only if it has offsets of a group member and equals the last such call that was committed. Earlier releases
 	// ignore the field: upgrade all nodes before you rely on it.
-	RequestId     *string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
+	RequestId *string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
+	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+	// at least. TransactStream only.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -764,6 +769,13 @@ func (x *TransactRequest) GetRequestId() string {
 		return *x.RequestId
 	}
 	return ""
+}
+
+func (x *TransactRequest) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
+	}
+	return false
 }
 
 // Records of one topic.
@@ -939,7 +951,10 @@ type TransactResponse struct {
 	// Names the prepared transaction to CompleteTransaction, as in PrepareTransactionResponse.
 	PreparedState string `protobuf:"bytes,2,opt,name=prepared_state,json=preparedState,proto3" json:"prepared_state,omitempty"`
 	// True if an earlier attempt of this call was committed, and this one committed nothing. Absent otherwise.
-	Duplicate     *bool `protobuf:"varint,3,opt,name=duplicate,proto3,oneof" json:"duplicate,omitempty"`
+	Duplicate *bool `protobuf:"varint,3,opt,name=duplicate,proto3,oneof" json:"duplicate,omitempty"`
+	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+	// `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
+	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -991,6 +1006,13 @@ func (x *TransactResponse) GetPreparedState() string {
 func (x *TransactResponse) GetDuplicate() bool {
 	if x != nil && x.Duplicate != nil {
 		return *x.Duplicate
+	}
+	return false
+}
+
+func (x *TransactResponse) GetHeartbeat() bool {
+	if x != nil && x.Heartbeat != nil {
+		return *x.Heartbeat
 	}
 	return false
 }
@@ -1903,7 +1925,7 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\tcommitted\x18\x01 \x01(\bH\x00R\tcommitted\x88\x01\x01\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05errorB\f\n" +
 	"\n" +
-	"_committed\"\xc7\x02\n" +
+	"_committed\"\xf8\x02\n" +
 	"\x0fTransactRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x124\n" +
 	"\x16transaction_timeout_ms\x18\x02 \x01(\x05R\x14transactionTimeoutMs\x126\n" +
@@ -1912,8 +1934,11 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\x06commit\x18\x05 \x01(\bR\x06commit\x12\x18\n" +
 	"\aprepare\x18\x06 \x01(\bR\aprepare\x12\"\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tH\x00R\trequestId\x88\x01\x01B\r\n" +
-	"\v_request_id\"\x93\x02\n" +
+	"request_id\x18\a \x01(\tH\x00R\trequestId\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\r\n" +
+	"\v_request_idB\f\n" +
+	"\n" +
+	"_heartbeat\"\x93\x02\n" +
 	"\x0fTransactRecords\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x12-\n" +
@@ -1929,13 +1954,16 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\fmember_epoch\x18\x03 \x01(\x05H\x00R\vmemberEpoch\x88\x01\x01\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x05R\vincarnation\x12<\n" +
 	"\tpositions\x18\x05 \x03(\v2\x1e.barnabas.v1.SubscribePositionR\tpositionsB\x0f\n" +
-	"\r_member_epoch\"\x88\x01\n" +
+	"\r_member_epoch\"\xb9\x01\n" +
 	"\x10TransactResponse\x12\x1c\n" +
 	"\tcommitted\x18\x01 \x01(\bR\tcommitted\x12%\n" +
 	"\x0eprepared_state\x18\x02 \x01(\tR\rpreparedState\x12!\n" +
-	"\tduplicate\x18\x03 \x01(\bH\x00R\tduplicate\x88\x01\x01B\f\n" +
+	"\tduplicate\x18\x03 \x01(\bH\x00R\tduplicate\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\f\n" +
 	"\n" +
-	"_duplicate\"\x9b\x01\n" +
+	"_duplicateB\f\n" +
+	"\n" +
+	"_heartbeat\"\x9b\x01\n" +
 	"\x17ListTransactionsRequest\x125\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x1d.barnabas.v1.TransactionStateR\x06states\x12!\n" +
 	"\fproducer_ids\x18\x02 \x03(\x03R\vproducerIds\x12&\n" +

@@ -18,6 +18,8 @@ export interface MemberDescription {
   readonly rackId: string;
   readonly clientId: string;
   readonly clientHost?: string;
+  /** A node sends the heartbeats for a client. */
+  readonly isResumable?: boolean;
   readonly assignor: string;
   readonly rebalanceTimeoutMs: number;
   /** Partitions that the member can work on now. Where it is undefined, it takes whichever it gets. */
@@ -40,6 +42,7 @@ export function heartbeatRequest(member: MemberDescription, heartbeat: Heartbeat
     instanceId: instanceId === '' ? undefined : instanceId,
     clientId: clientId === '' ? undefined : clientId,
     clientHost,
+    relayed: member.isResumable === true ? true : undefined,
     ...(describes ? descriptionOf(member) : {}),
     ready: ready && { partitions: ready.map(toGroupPartition) },
     subscription: subscription && { topics: [...subscription.topics], pattern: subscription.pattern },

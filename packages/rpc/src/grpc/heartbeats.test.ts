@@ -32,7 +32,7 @@ test('every stream of the public API has heartbeats, with the same encoding in b
       !isHeartbeat(responseType.decode(HEARTBEAT_BYTES)) ||
       (requestStream && !isHeartbeat(requestType.decode(HEARTBEAT_BYTES))),
   );
-  expect(lacking.map(({ name }) => name)).toEqual(['TransactStream']);
+  expect(lacking.map(({ name }) => name)).toEqual([]);
 });
 
 describe('a client that does not know heartbeats', () => {
@@ -46,9 +46,10 @@ describe('a client that does not know heartbeats', () => {
   test('gets the last state of an open subscription on Fetch', () => {
     const source = sourceOf('LogService/Fetch');
     const state = v1.FetchResponse.create({ subscriptionId: 7, nextOffset: 12, highWatermark: 12 });
-    source?.observe?.({ ...state, batches: Buffer.from('batches') });
+    const more = { responses: [{ ...state, subscriptionId: 8, batches: Buffer.from('bundled') }] };
+    source?.observe?.({ ...state, batches: Buffer.from('batches'), more });
     expect(v1.FetchResponse.decode(source?.next() ?? Buffer.alloc(0))).toEqual({ ...state, heartbeat: true });
-    source?.observe?.({ ...state, ended: true });
+    source?.observe?.({ ...state, ended: true, more: { responses: [{ ...state, subscriptionId: 8, ended: true }] } });
     expect(source?.next()).toBeUndefined();
   });
 

@@ -41,8 +41,10 @@ function repeatedFetchState(): HeartbeatSource {
   const batches = Buffer.alloc(0);
   return {
     observe(message: v1.FetchResponse) {
-      if (message.ended) states.delete(message.subscriptionId);
-      else states.set(message.subscriptionId, { ...message, batches });
+      for (const one of [message, ...(message.more?.responses ?? [])]) {
+        if (one.ended) states.delete(one.subscriptionId);
+        else states.set(one.subscriptionId, { ...one, batches, more: undefined });
+      }
     },
     next() {
       const [state] = states.values();
@@ -73,6 +75,7 @@ const SOURCES: ReadonlyMap<string, (isRequested: boolean) => HeartbeatSource> = 
   ['barnabas.v1.LogService/Fetch', (isRequested: boolean) => (isRequested ? EMPTY : repeatedFetchState())],
   // An older client would take any message for the outcome of its next write.
   ['barnabas.v1.LogService/ProduceStream', (isRequested: boolean) => (isRequested ? EMPTY : NONE)],
+  ['barnabas.v1.TransactionService/TransactStream', (isRequested: boolean) => (isRequested ? EMPTY : NONE)],
 ]);
 
 export function hasHeartbeats(method: string): boolean {

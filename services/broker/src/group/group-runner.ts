@@ -132,6 +132,8 @@ export class GroupRunner implements Runner {
     const startedAt = clock.monotonic();
     const earlier = this.#held.find(groupId, memberId)?.request;
     const outcome = this.#beat(request);
+    // A join, even a rejected one, may shorten the session of another member.
+    if (request.memberEpoch === 0) this.#runtime.learn(() => undefined);
     // Two requests of one member: the later one speaks for it, and is the answer to both. Asked again, the
     // earlier one could be refused for an epoch that the later one has just left behind.
     if (earlier?.incarnation === incarnation) this.#settle(earlier, outcome);

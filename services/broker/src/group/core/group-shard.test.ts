@@ -2,6 +2,7 @@
 import type { ErrorName } from '@barnabas/protocol';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
+import type { HeartbeatRequest } from './heartbeat-request.js';
 import { coordinator, refused, state } from './test-kit/coordinator.js';
 import type { TestCoordinator } from './test-kit/coordinator.js';
 import { TestMember, converge } from './test-kit/member.js';
@@ -303,6 +304,62 @@ describe('time', () => {
     at.passAwake(40_000);
     one.beat();
     expect(one.partitions).toHaveLength(4);
+  });
+});
+
+describe('a client that joins again without resuming its broken stream', () => {
+  const relayed = (at: TestCoordinator, id: string, options: Partial<HeartbeatRequest> = {}) => {
+    const member = new TestMember(at, id, options);
+    const beat = member.beat.bind(member);
+    member.beat = (change) => beat({ isRelayed: true, ...change });
+    return member;
+  };
+  /** In steps, as a coordinator that is not stalled wakes up for each deadline. */
+  const pass = (at: TestCoordinator, ms: number): void => {
+    for (let passed = 0; passed < ms; passed += 500) {
+      at.pass(500);
+      at.tick();
+    }
+  };
+
+  test('gets its partitions once the old member has missed a heartbeat', () => {
+    const at = coordinator();
+    relayed(at, 'old').beat();
+    const again = relayed(at, 'again');
+    again.beat();
+    pass(at, 8_500);
+    again.beat();
+    expect(again.partitions).toHaveLength(4);
+  });
+
+  test('gets the same partitions as a static member, and nothing else moves', () => {
+    const at = coordinator();
+    const [old, other] = [relayed(at, 'old', { instanceId: 'i' }), relayed(at, 'other')];
+    converge(old, other);
+    const epoch = at.shard.group('g')?.epoch;
+    const again = relayed(at, 'again', { instanceId: 'i' });
+    expect(refused(() => again.beat())).toBe('UNRELEASED_INSTANCE_ID');
+    pass(at, 8_500);
+    again.beat();
+    expect([again.partitions, at.shard.group('g')?.epoch]).toEqual([old.partitions, epoch]);
+  });
+
+  test('removes no member that sends its heartbeat, differs from it, or sends heartbeats itself', () => {
+    const at = coordinator();
+    const [alive, different, direct] = [relayed(at, 'a'), relayed(at, 'b', { clientId: 'x' }), new TestMember(at, 'c')];
+    for (const member of [alive, different, direct, relayed(at, 'new')]) member.beat();
+    pass(at, 5_000);
+    alive.beat();
+    pass(at, 30_000);
+    expect(at.shard.group('g')?.members.size).toBe(4);
+  });
+
+  test('removes no member because the coordinator was stalled', () => {
+    const at = coordinator();
+    for (const id of ['one', 'two']) relayed(at, id).beat();
+    at.pass(15_000);
+    pass(at, 1_000);
+    expect(at.shard.group('g')?.members.size).toBe(2);
   });
 });
 

@@ -22,7 +22,7 @@ import { describeClassicGroup, subscribedTopics } from './classic-description.js
 import { ClassicGroups } from './classic-groups.js';
 import type { ClassicClaim, ClassicJoin, ClassicSync, JoinedGroup } from './classic-groups.js';
 import type { GroupImage, GroupState } from './group-image.js';
-import { JOINING_EPOCH } from './group-image.js';
+import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from './group-image.js';
 import { deleteGroup, describeGroup, listGroups } from './group-admin.js';
 import type { DescribedGroup, ListedGroup } from './group-admin.js';
 import { heartbeat, nudgeOthers, removeMember } from './heartbeat.js';
@@ -33,6 +33,7 @@ import type { CommitRequest, FetchOffsetsRequest, FetchedOffset, MemberClaim, Pa
 import { Plan, replayInto } from './plan.js';
 import type { Decision } from './plan.js';
 import { MetadataConcern } from './metadata-concern.js';
+import { possiblePredecessors } from './reconnection.js';
 import type { GroupRecord } from './record.js';
 import type { GroupSettings } from './settings.js';
 import { checkStreams } from './streams/check-streams.js';
@@ -139,6 +140,10 @@ export class GroupShard {
     const plan = new Plan(this.#groups);
     if (request.memberEpoch === JOINING_EPOCH) {
       this.#checkKind(request.groupId, 'partitions');
+      // Before the decision, which rejects a static member until its predecessor has gone.
+      for (const memberId of possiblePredecessors(this.#groups.get(request.groupId), request)) {
+        this.#timers.suspect(request.groupId, memberId, now.monotonicMs);
+      }
       // Of a stream processor that the group was before nothing is of use.
       plan.add(...streamsTombstones(request.groupId, this.#groups.get(request.groupId)?.streams));
     }
@@ -260,9 +265,15 @@ export class GroupShard {
   tick(now: Now, image: MetadataImage): readonly Decision<void>[] {
     const decisions: Decision<void>[] = [];
     const plan = new Plan(this.#groups);
-    for (const { groupId, memberId } of this.#timers.expire(now.monotonicMs)) {
-      if (plan.find(groupId)?.members.has(memberId) !== true) continue;
-      removeMember(plan, groupId, memberId, now, this.#context(image));
+    for (const { groupId, memberId, isReplaced } of this.#timers.expire(now.monotonicMs)) {
+      const member = plan.find(groupId)?.members.get(memberId);
+      if (member === undefined) continue;
+      if (isReplaced === true && member.instanceId !== '') {
+        // Its partitions are kept for the successor, as if it had left.
+        const leave = { groupId, memberId, memberEpoch: STATIC_LEAVING_EPOCH, incarnation: member.incarnation };
+        heartbeat(plan, leave, now, this.#context(image));
+        this.#timers.heard(groupId, memberId, now.monotonicMs);
+      } else removeMember(plan, groupId, memberId, now, this.#context(image));
     }
     decisions.push(plan.decide(undefined), ...this.#classic.tick(now), this.#streams.tick(now, image));
     if (now.monotonicMs >= this.#nextOffsetCheck) {

@@ -20,6 +20,8 @@ export interface HeartbeatRequest {
   readonly incarnation: number;
   /** The member counts neither beginnings nor assignments, as those of Kafka's own protocol. */
   readonly isUncounted?: boolean;
+  /** A node sends it for a client's Subscribe stream, so heartbeats stop when that stream breaks. */
+  readonly isRelayed?: boolean;
   /** A new epoch and target although nothing has changed (Kafka's enforceRebalance). */
   readonly enforceRebalance?: boolean;
   // Absent from here on: as it was. Joining needs topics or a pattern, and a rebalance timeout.

@@ -20,22 +20,32 @@ export interface Expired {
   readonly kind: TimerKind;
   readonly groupId: string;
   readonly memberId: string;
+  /** Its session is not over, but it missed a heartbeat while its client seems to have joined again. */
+  readonly isReplaced?: boolean;
 }
 
 interface Entry extends Expired {
   readonly deadline: number;
   /** Of the assignment that is to be given up; only of rebalance timers. */
   readonly version: number;
+  /** When the next heartbeat is due; only for sessions of relayed members. */
+  readonly dueAt?: number;
 }
 
 /** How long one that was due waits before it is due again, where its member could not be removed. */
 const RETRY_MS = 500;
+/** How late the heartbeat of a member may be whose client seems to have joined again. */
+const REPLACED_GRACE_MS = 3_000;
+/** A tick that is later than this means that the coordinator was stalled, and heartbeats may be waiting. */
+const STALL_MS = 1_000;
 
 export class MemberTimers {
   readonly #entries = new Map<string, Entry>();
   readonly #purgatory = new Purgatory<Entry>();
   /** By session: what members have asked for themselves. */
   readonly #own = new Map<string, number>();
+  /** Sessions of members whose heartbeats a node sends for a Subscribe stream. */
+  readonly #relayed = new Set<string>();
   #lastSeen = -Infinity;
 
   constructor(private readonly settings: GroupSettings) {}
@@ -45,18 +55,31 @@ export class MemberTimers {
     groupId,
     memberId,
     sessionTimeoutMs,
-  }: Pick<HeartbeatRequest, 'groupId' | 'memberId' | 'sessionTimeoutMs'>) {
+    isRelayed,
+  }: Pick<HeartbeatRequest, 'groupId' | 'memberId' | 'sessionTimeoutMs' | 'isRelayed'>) {
     const { minSessionTimeoutMs: least, maxSessionTimeoutMs: most } = this.settings;
     const id = idOf('session', groupId, memberId);
+    if (isRelayed === true) this.#relayed.add(id);
     if (sessionTimeoutMs === undefined) this.#own.delete(id);
     else this.#own.set(id, Math.min(most, Math.max(least, sessionTimeoutMs)));
   }
 
   /** The member was heard from. */
   heard(groupId: string, memberId: string, now: number): void {
-    const own = this.#own.get(idOf('session', groupId, memberId));
-    const deadline = now + (own ?? paceOf(this.settings, groupId).sessionTimeoutMs);
-    this.#set({ kind: 'session', groupId, memberId, version: 0, deadline });
+    const id = idOf('session', groupId, memberId);
+    const own = this.#own.get(id);
+    const { sessionTimeoutMs, heartbeatIntervalMs } = paceOf(this.settings, groupId);
+    const deadline = now + (own ?? sessionTimeoutMs);
+    const relayed = this.#relayed.has(id) && { dueAt: now + heartbeatIntervalMs };
+    this.#set({ kind: 'session', groupId, memberId, version: 0, deadline, ...relayed });
+  }
+
+  /** The client of a relayed member may have joined again. The next heartbeat restores the full session. */
+  suspect(groupId: string, memberId: string, now: number): void {
+    const entry = this.#entries.get(idOf('session', groupId, memberId));
+    if (entry?.dueAt === undefined) return;
+    const deadline = Math.max(entry.dueAt, now) + REPLACED_GRACE_MS;
+    if (deadline < entry.deadline) this.#set({ ...entry, deadline, isReplaced: true });
   }
 
   /** The records have spoken of a member: it may have come, gone, or have partitions to give up. */
@@ -64,6 +87,7 @@ export class MemberTimers {
     const member = group?.members.get(memberId);
     if (member === undefined) {
       this.#own.delete(idOf('session', groupId, memberId));
+      this.#relayed.delete(idOf('session', groupId, memberId));
       this.#drop(idOf('session', groupId, memberId));
       this.#drop(idOf('rebalance', groupId, memberId));
       return;
@@ -76,8 +100,12 @@ export class MemberTimers {
   expire(now: number): Expired[] {
     if (now - this.#lastSeen > this.settings.sessionTimeoutMs / 2 && this.#lastSeen !== -Infinity) this.#forgive();
     this.#lastSeen = now;
-    const due = this.#purgatory.expire(now);
-    for (const entry of due) this.#set({ ...entry, deadline: now + RETRY_MS });
+    const due: Entry[] = [];
+    for (const entry of this.#purgatory.expire(now)) {
+      const isExcused = entry.isReplaced === true && now - entry.deadline > STALL_MS;
+      this.#set({ ...entry, deadline: now + (isExcused ? REPLACED_GRACE_MS : RETRY_MS) });
+      if (!isExcused) due.push(entry);
+    }
     return due;
   }
 

@@ -66,6 +66,7 @@ function toHeartbeat(
     memberEpoch,
     incarnation,
     isUncounted,
+    isRelayed: request.relayed === true,
     enforceRebalance,
     ...(client === undefined ? {} : { clientId: client }),
     ...(host === undefined ? {} : { clientHost: host }),

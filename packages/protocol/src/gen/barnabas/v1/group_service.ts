@@ -511,7 +511,15 @@ export interface ConsumerGroupHeartbeatRequest {
    * The member is removed when it has been silent for so long, in milliseconds; the nearest that group.min.session.timeout.ms
    * and group.max.session.timeout.ms allow. Absent: as long as all members of the group.
    */
-  sessionTimeoutMs?: number | undefined;
+  sessionTimeoutMs?:
+    | number
+    | undefined;
+  /**
+   * Set in every heartbeat by a node that serves the member's Subscribe stream. If such a member misses a heartbeat while
+   * another one joins with its instance id, or with its client id, host and subscription, the client is assumed to have
+   * reconnected: the silent member gives up its partitions after 3,000 ms more instead of the session timeout.
+   */
+  relayed?: boolean | undefined;
 }
 
 /** What a member that needs state for its partitions has the state for. */
@@ -2875,6 +2883,7 @@ function createBaseConsumerGroupHeartbeatRequest(): ConsumerGroupHeartbeatReques
     samePattern: undefined,
     ready: undefined,
     sessionTimeoutMs: undefined,
+    relayed: undefined,
   };
 }
 
@@ -2933,6 +2942,9 @@ export const ConsumerGroupHeartbeatRequest = {
     }
     if (message.sessionTimeoutMs !== undefined) {
       writer.uint32(144).int32(message.sessionTimeoutMs);
+    }
+    if (message.relayed !== undefined) {
+      writer.uint32(152).bool(message.relayed);
     }
     return writer;
   },
@@ -3070,6 +3082,13 @@ export const ConsumerGroupHeartbeatRequest = {
 
           message.sessionTimeoutMs = reader.int32();
           continue;
+        case 19:
+          if (tag !== 152) {
+            break;
+          }
+
+          message.relayed = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3108,6 +3127,7 @@ export const ConsumerGroupHeartbeatRequest = {
       ? ReadyPartitions.fromPartial(object.ready)
       : undefined;
     message.sessionTimeoutMs = object.sessionTimeoutMs ?? undefined;
+    message.relayed = object.relayed ?? undefined;
     return message;
   },
 };

@@ -192,7 +192,16 @@ export interface TransactRequest {
    * duplicate only if it has offsets of a group member and equals the last such call that was committed. Earlier releases
    * ignore the field: upgrade all nodes before you rely on it.
    */
-  requestId?: string | undefined;
+  requestId?:
+    | string
+    | undefined;
+  /**
+   * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
+   * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
+   * at least. TransactStream only.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Records of one topic. */
@@ -239,7 +248,14 @@ export interface TransactResponse {
   /** Names the prepared transaction to CompleteTransaction, as in PrepareTransactionResponse. */
   preparedState: string;
   /** True if an earlier attempt of this call was committed, and this one committed nothing. Absent otherwise. */
-  duplicate?: boolean | undefined;
+  duplicate?:
+    | boolean
+    | undefined;
+  /**
+   * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
+   * `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
+   */
+  heartbeat?: boolean | undefined;
 }
 
 /** Asks for transactional ids. */
@@ -989,6 +1005,7 @@ function createBaseTransactRequest(): TransactRequest {
     commit: false,
     prepare: false,
     requestId: undefined,
+    heartbeat: undefined,
   };
 }
 
@@ -1014,6 +1031,9 @@ export const TransactRequest = {
     }
     if (message.requestId !== undefined) {
       writer.uint32(58).string(message.requestId);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1074,6 +1094,13 @@ export const TransactRequest = {
 
           message.requestId = reader.string();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1095,6 +1122,7 @@ export const TransactRequest = {
     message.commit = object.commit ?? false;
     message.prepare = object.prepare ?? false;
     message.requestId = object.requestId ?? undefined;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
@@ -1278,7 +1306,7 @@ export const TransactOffsets = {
 };
 
 function createBaseTransactResponse(): TransactResponse {
-  return { committed: false, preparedState: "", duplicate: undefined };
+  return { committed: false, preparedState: "", duplicate: undefined, heartbeat: undefined };
 }
 
 export const TransactResponse = {
@@ -1291,6 +1319,9 @@ export const TransactResponse = {
     }
     if (message.duplicate !== undefined) {
       writer.uint32(24).bool(message.duplicate);
+    }
+    if (message.heartbeat !== undefined) {
+      writer.uint32(800).bool(message.heartbeat);
     }
     return writer;
   },
@@ -1323,6 +1354,13 @@ export const TransactResponse = {
 
           message.duplicate = reader.bool();
           continue;
+        case 100:
+          if (tag !== 800) {
+            break;
+          }
+
+          message.heartbeat = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1340,6 +1378,7 @@ export const TransactResponse = {
     message.committed = object.committed ?? false;
     message.preparedState = object.preparedState ?? "";
     message.duplicate = object.duplicate ?? undefined;
+    message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };

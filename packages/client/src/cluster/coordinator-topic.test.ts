@@ -1,0 +1,22 @@
+/** A node that hears of a coordinator's topic later than the broker that created it. */
+import { Harness } from '../testing/harness.js';
+import { coordinatorTopic } from './coordinator-topic.js';
+
+let harness: Harness;
+beforeEach(() => {
+  harness = new Harness();
+});
+afterEach(() => harness.close());
+
+test('waits for the topic', async () => {
+  const topic = coordinatorTopic(harness.client.router, '__late', 10_000);
+  await harness.pass(2_000);
+  harness.cluster.createTopic('__late', 2);
+  expect((await harness.run(topic)).partitions).toHaveLength(2);
+});
+
+test('reports an unavailable coordinator, not a missing topic', async () => {
+  await expect(harness.run(coordinatorTopic(harness.client.router, '__never', 2_000))).rejects.toMatchObject({
+    errorName: 'COORDINATOR_NOT_AVAILABLE',
+  });
+});
