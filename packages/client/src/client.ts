@@ -67,6 +67,7 @@ export class BarnabasClient {
         clientId,
         interceptors: [...secured.interceptors, ...interceptors],
         tls: secured.tls,
+        limits: { heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS },
         logger,
       });
     this.#ownsConnector = connector === undefined;
@@ -179,6 +180,8 @@ export class BarnabasClient {
 }
 
 const HOLD_MS = 60_000;
+/** A frozen node is noticed after three of these. */
+const HEARTBEAT_INTERVAL_MS = 5_000;
 
 function systemEnvironment(logger: Logger): Environment {
   return {

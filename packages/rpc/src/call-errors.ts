@@ -22,6 +22,15 @@ export function peerSilent(silentMs: number): BarnabasError {
   );
 }
 
+export function resetByProxy(writtenBytes: number, cause: BarnabasError): BarnabasError {
+  return new BarnabasError(
+    'NETWORK_EXCEPTION',
+    `the stream was reset after ${writtenBytes} bytes of requests. If a proxy limits their size, raise client_max_body_size (nginx) or proxy-body-size (ingress-nginx): see docs/proxies.md`,
+    { writtenBytes },
+    { cause },
+  );
+}
+
 export function deadlinePassed(): BarnabasError {
   return new BarnabasError('REQUEST_TIMED_OUT', 'the deadline of the call has passed; it may have taken effect');
 }

@@ -78,6 +78,18 @@ describe('errors as statuses', () => {
     expect([error.retriable, error.message]).toEqual([true, expect.stringContaining('client_max_body_size')]);
   });
 
+  test.each([
+    ['Failed to connect (2026-01-01T00:00:00.000Z)', 'if it serves TLS'],
+    [
+      'Error: 80AC:error:0A00010B:SSL routines:ssl3_get_record:wrong version number:ssl3_record.c:350:\n',
+      'not serve TLS',
+    ],
+    ['Error: connect ECONNREFUSED 127.0.0.1:7600', 'connect ECONNREFUSED 127.0.0.1:7600'],
+  ])('a connection that failed with %j is explained', (cause, text) => {
+    const details = `No connection established. Last error: ${cause}. Resolution note: `;
+    expect(fromWireStatus({ code: Status.UNAVAILABLE, details }).message).toContain(text);
+  });
+
   test('the trailer alone is enough when a proxy dropped the details', () => {
     const metadata = new Metadata();
     metadata.set(ERROR_CODE_TRAILER, 'NOT_CONTROLLER');

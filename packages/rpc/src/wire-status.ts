@@ -51,8 +51,11 @@ export function fromWireStatus(status: ReceivedStatus, kind: 'unary' | 'stream' 
   if (typeof name === 'string' && isErrorName(name)) return new BarnabasError(name, status.details);
   const httpStatus = httpStatusOf(status.details);
   if (httpStatus !== undefined) return proxyError(httpStatus, status.code, kind);
+  const fault = connectionFault(status.details) ?? status.details;
+  const mismatch = fault === status.details ? undefined : tlsMismatch(fault);
+  if (mismatch !== undefined) return mismatch;
   const mapped = nameOfStatus(status.code, status.details);
-  return new BarnabasError(mapped, connectionFault(status.details) || ERRORS[mapped].meaning, {
+  return new BarnabasError(mapped, fault || ERRORS[mapped].meaning, {
     status: Status[status.code] ?? status.code,
   });
 }
@@ -88,10 +91,26 @@ function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'):
   return error(nameOfStatus(code, ''), 'check that it accepts this client and routes gRPC to the gateways');
 }
 
-/** Of what grpc-js says of a connection that it could not make, the part that says why: `connect ECONNREFUSED 127.0.0.1:7600`. */
-function connectionFault(details: string): string {
-  const [, why] = /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/.exec(details) ?? [];
-  return why ?? details;
+/** The cause in grpc-js' text for a connection that it could not make: `connect ECONNREFUSED 127.0.0.1:7600`. */
+function connectionFault(details: string): string | undefined {
+  return /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/s.exec(details)?.[1];
+}
+
+/** The port is open, but the handshake failed in the way that it does when only one side uses TLS. */
+function tlsMismatch(fault: string): BarnabasError | undefined {
+  const error = (problem: string, advice: string) =>
+    new BarnabasError('NETWORK_EXCEPTION', `${problem}: ${advice}`, { status: 'UNAVAILABLE', problem, advice });
+  if (/wrong version number|packet length too long/.test(fault)) {
+    return error(
+      'the port does not serve TLS',
+      'set security.protocol to PLAINTEXT or SASL_PLAINTEXT, or use a TLS port',
+    );
+  }
+  if (!/^(Failed to connect \(|read ECONNRESET|write (EPIPE|ECONNRESET))/.test(fault)) return undefined;
+  return error(
+    'the port accepted the connection and closed it without a response',
+    'if it serves TLS, set security.protocol to SSL or SASL_SSL, and give a client certificate if it requires one',
+  );
 }
 
 /** grpc-js' texts for a stream that was reset, or that ended without trailers: no server has answered. */

@@ -139,6 +139,11 @@ export class NodePool {
       return undefined;
     }
     const error = last ?? this.#silence;
+    // The transport has diagnosed a failed handshake: a node may well be running there.
+    const { problem, advice } = error?.facts ?? {};
+    if (typeof problem === 'string' && typeof advice === 'string') {
+      return { message: `cannot connect to ${this.bootstrap.join(' or ')}`, error: problem, action: advice };
+    }
     return {
       message: `nothing answers at ${this.bootstrap.join(' or ')}`,
       error: error?.message,

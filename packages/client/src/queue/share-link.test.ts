@@ -8,12 +8,13 @@ type Stream = MessageStream<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
 let harness: Harness;
 /** What the consumer has said. */
 let requests: v1.ShareConsumeRequest['request'][];
+let stream: Partial<Stream>;
 let answer: (response: v1.ShareConsumeResponse['response']) => void;
 
 /** The stream of a consumer to a share group that takes it in. */
 function shareConsume(): Stream {
   const started = { memberId: 'm', recordLockDurationMs: 30_000 };
-  const stream: Partial<Stream> = {
+  stream = {
     handle: (listener: StreamListener<v1.ShareConsumeResponse>) => {
       answer = (response) => listener.onMessage({ response });
       stream.end = () => listener.onClose(undefined);
@@ -89,4 +90,24 @@ test('of two deliveries of a record that are accepted together only one is told 
   answer({ $case: 'acknowledged', acknowledged: { correlationId: second ?? 0, refusedOffsets: [7], error } });
   await expect(accepts[0]).resolves.toBeUndefined();
   await expect(accepts[1]).rejects.toMatchObject({ errorName: 'INVALID_RECORD_STATE' });
+});
+
+test("before a proxy's size limit the stream is drained, and replaced once the held records are acknowledged", async () => {
+  const consumer = harness.client.queue('jobs').consumer();
+  await harness.until(() => requests.length === 1);
+  const records = [0, 1].map((offset) => ({
+    record: v1.ConsumedRecord.create({ topic: 'jobs', offset }),
+    deliveryCount: 1,
+  }));
+  answer({ $case: 'records', records: { records } });
+  Object.assign(stream, { remainingBytes: 300_000 });
+  const acknowledge = async (offset: number, type: 'ACCEPT' | 'RENEW'): Promise<void> => {
+    consumer.acknowledge({ topic: 'jobs', partition: 0, offset }, type).catch(() => {});
+    await harness.pass(20_000);
+  };
+  await acknowledge(0, 'ACCEPT');
+  await acknowledge(1, 'RENEW');
+  expect(requests.map((one) => one?.$case)).toEqual(['start', 'acknowledge', 'drain', 'acknowledge']);
+  await acknowledge(1, 'ACCEPT');
+  expect(requests.slice(4, 6)).toMatchObject([{ $case: 'acknowledge' }, { start: { replacesMemberId: 'm' } }]);
 });

@@ -3,9 +3,12 @@
  *
  * The outcome of an ACCEPT is unknown when a stream breaks: it is sent again on the next one, where the coordinator
  * takes it unless another consumer has the record by then. Others are rejected with the stream's error.
+ *
+ * Behind a proxy that limits the total size of a stream, the stream is drained and closed before that limit, so that no
+ * record is delivered twice. The next one is opened only then: two streams would exceed the consumer's concurrency.
  */
 import { deferred } from '@barnabas/common';
-import type { Deferred } from '@barnabas/common';
+import type { Deferred, Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, MessageStream } from '@barnabas/rpc';
 import { backoffMs, sleep } from '../cluster/backoff.js';
@@ -42,6 +45,9 @@ interface Batch {
   readonly answers: Map<number, Deferred<void>>;
 }
 
+/** A stream is drained when a proxy allows fewer bytes than this: room to acknowledge the records that are held. */
+const DRAIN_BELOW_BYTES = 384 * 1024;
+
 export class ShareLink {
   /** How long a record is this consumer's; 0 before it has started. */
   lockDurationMs = 0;
@@ -54,6 +60,10 @@ export class ShareLink {
   #isFlushDue = false;
   /** Records that have come on this stream and are not acknowledged. */
   #held = 0;
+  /** Of the last stream, which the next one replaces. */
+  #memberId: string | undefined;
+  /** Runs while the stream is drained, and ends it if the held records are neither acknowledged nor renewed. */
+  #drainTimer: Timer | undefined;
 
   constructor(
     private readonly router: ClusterRouter,
@@ -100,6 +110,7 @@ export class ShareLink {
     this.#flush();
     if (answers.length > 0) await Promise.race([answered, sleep(timers, timeoutMs)]);
     this.#isClosed = true;
+    this.#drainTimer?.cancel();
     this.#rejectAll(closed());
     this.#closed.resolve();
     if (this.#stream !== undefined) await this.#leave(this.#stream, timeoutMs);
@@ -130,6 +141,10 @@ export class ShareLink {
         this.#flush();
         const error = await ended.promise;
         if (error !== undefined && !error.retriable) throw error;
+        if (error === undefined && this.#drainTimer !== undefined) {
+          this.#broken();
+          continue;
+        }
       } catch (thrown) {
         const error = toBarnabasError(thrown);
         if (this.#isClosed) return;
@@ -173,10 +188,13 @@ export class ShareLink {
       onMessage: ({ response }) => {
         if (response?.$case === 'started') {
           this.lockDurationMs = response.started.recordLockDurationMs;
+          this.#memberId = response.started.memberId;
           isStarted = true;
           timer.cancel();
           started.resolve(stream);
         } else if (response?.$case === 'records') {
+          // The stream has been closed for renewal: these are returned, and do not count as delivered.
+          if (this.#drainTimer !== undefined && this.#stream === undefined) return;
           this.#held += response.records.records.length;
           this.options.onRecords(response.records.records);
         } else if (response?.$case === 'acknowledged') this.#answered(response.acknowledged);
@@ -187,13 +205,15 @@ export class ShareLink {
         else started.reject(error ?? new BarnabasError('NETWORK_EXCEPTION', 'the share group has closed the stream'));
       },
     });
-    stream.write({ request: { $case: 'start', start: this.options.start } });
+    stream.write({ request: { $case: 'start', start: { ...this.options.start, replacesMemberId: this.#memberId } } });
     return started.promise;
   }
 
   #broken(): void {
     this.#stream = undefined;
     this.#held = 0;
+    this.#drainTimer?.cancel();
+    this.#drainTimer = undefined;
     this.options.onBroken();
     const error = new BarnabasError('NETWORK_EXCEPTION', 'the stream broke off: the record may be delivered again');
     const sent = [...this.#sent.values()];
@@ -222,6 +242,19 @@ export class ShareLink {
       this.#sent.set(batch.request.correlationId, batch);
       this.#stream.write({ request: { $case: 'acknowledge', acknowledge: batch.request } });
     }
+    if ((this.#stream.remainingBytes ?? Infinity) < DRAIN_BELOW_BYTES) this.#drain(this.#stream);
+  }
+
+  #drain(stream: Stream): void {
+    if (this.#isClosed) return;
+    if (this.#drainTimer === undefined) stream.write({ request: { $case: 'drain', drain: {} } });
+    const end = (): void => {
+      this.#stream = undefined;
+      stream.end();
+    };
+    this.#drainTimer?.cancel();
+    this.#drainTimer = this.router.environment.timers.after(this.lockDurationMs, end);
+    if (this.#held <= 0) end();
   }
 
   #answered({ correlationId, refusedOffsets, error }: v1.ShareAcknowledged): void {

@@ -5,7 +5,7 @@
 import type { BarnabasError } from '@barnabas/protocol';
 import { status as Status } from '@grpc/grpc-js';
 import type { ClientDuplexStream, ClientReadableStream, Metadata, StatusObject } from '@grpc/grpc-js';
-import { cancelledHere } from '../call-errors.js';
+import { cancelledHere, resetByProxy } from '../call-errors.js';
 import { decodeResponse, encodeMessage } from '../codec.js';
 import type { ClientLimits } from '../limits.js';
 import type { Classify } from '../stream-end.js';
@@ -47,8 +47,7 @@ export class GrpcClientStream extends GrpcStream {
       // The messages that are still buffered can be read without the server.
       this.heartbeats?.stop();
       if (status.code === Status.OK) return;
-      if (this.#failure === undefined && isProxyReset(status)) server.wasReset(this.writtenBytes);
-      this.#close(this.#failure ?? fromWireStatus(status, 'stream'));
+      this.#close(this.#failure ?? this.#errorOf(status));
     });
     if (!hasHeartbeats(name)) return;
     call.once('metadata', (headers: Metadata) => this.#onHeaders(headers));
@@ -57,6 +56,12 @@ export class GrpcClientStream extends GrpcStream {
 
   get remainingBytes(): number {
     return this.server.maxStreamBytes - this.writtenBytes;
+  }
+
+  #errorOf(status: StatusObject): BarnabasError {
+    const error = fromWireStatus(status, 'stream');
+    const isForSize = isProxyReset(status) && this.server.wasReset(this.writtenBytes);
+    return isForSize ? resetByProxy(this.writtenBytes, error) : error;
   }
 
   /** An older server does not return the interval. It sends no heartbeats, and rejects those of a client. */

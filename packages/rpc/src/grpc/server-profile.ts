@@ -32,10 +32,11 @@ export class ServerProfile {
     this.#isNginx = /^(nginx|openresty)\b/i.test(server);
   }
 
-  /** A stream was reset, or rejected with HTTP 413, after this many bytes of requests. */
-  wasReset(writtenBytes: number): void {
-    if (writtenBytes <= DEFAULT_BODY_BYTES) return;
+  /** A stream was reset, or rejected with HTTP 413, after this many bytes of requests. True if its size may be why. */
+  wasReset(writtenBytes: number): boolean {
+    if (writtenBytes <= DEFAULT_BODY_BYTES) return false;
     const bytes = Math.max(DEFAULT_BODY_BYTES, Math.floor((writtenBytes - IN_FLIGHT_BYTES) / 2));
     this.#inferred = { bytes, untilMs: this.nowMs() + FORGET_AFTER_MS };
+    return true;
   }
 }

@@ -9,6 +9,9 @@
  *
  * A server does not answer requests with acks 0. An empty request follows each of them: the server refuses
  * it in its turn, which shows that it has read what came before.
+ *
+ * Behind a proxy that limits the total size of a stream, the gRPC stream is renewed before that limit. Requests wait
+ * until the old stream has answered everything, because the new one may reach another gateway and overtake it.
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
@@ -36,9 +39,22 @@ interface Waiting {
 /** A request that every server refuses with INVALID_REQUEST once it has taken those before it. */
 const RECEIPT: v1.ProduceRequest = { acks: v1.Acks.LEADER, timeoutMs: 0, entries: [] };
 
+/** An upper bound for an entry without its batch, and for a request without its entries. */
+const ENVELOPE_BYTES = 512;
+/** Left free on a limited stream, for heartbeats and conditions. */
+const RESERVE_BYTES = 32 * 1024;
+/** With the envelopes of a full request, this fits a stream of 1 MiB. */
+const LIMITED_REQUEST_BYTES = 896 * 1024;
+
+type Stream = MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
+
 export class LeaderProduceStream {
   readonly #parts: LeaderProduceStreamParts;
-  readonly #stream: MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
+  #stream: Stream;
+  /** Nothing has been written to `#stream`. */
+  #isFresh = true;
+  /** Requests for the next stream; not empty while the present one is ending. */
+  #deferred: v1.ProduceStreamRequest[] = [];
   /** In the order sent, so the first is the oldest. */
   readonly #waiting = new Map<number, Waiting>();
   #nextCorrelationId = 1;
@@ -48,15 +64,43 @@ export class LeaderProduceStream {
 
   constructor(parts: LeaderProduceStreamParts) {
     this.#parts = parts;
-    this.#stream = parts.channel.client(v1.LogServiceDefinition).produceStream();
-    this.#stream.handle({
+    this.#stream = this.#open();
+  }
+
+  #open(): Stream {
+    const { channel, onReady } = this.#parts;
+    const stream = channel.client(v1.LogServiceDefinition).produceStream();
+    stream.handle({
       onMessage: (message) => this.#onMessage(message),
       onDrain: () => {
         this.#isWritable = true;
-        parts.onReady();
+        onReady();
       },
-      onClose: (error) => this.#onClose(error ?? ended(parts.channel.address)),
+      onClose: (error) => {
+        if (error === undefined && this.#isDrained) this.#renew();
+        else this.#onClose(error ?? ended(channel.address));
+      },
     });
+    return stream;
+  }
+
+  /** The stream was ended for renewal, and has answered all of its requests. */
+  get #isDrained(): boolean {
+    const [[next], [oldest = Infinity]] = [this.#deferred, this.#waiting.keys()];
+    return !this.#isClosed && next !== undefined && oldest >= next.correlationId;
+  }
+
+  #renew(): void {
+    this.#stream = this.#open();
+    this.#isFresh = true;
+    this.#isWritable = true;
+    for (const message of this.#deferred.splice(0)) this.#write(message);
+    this.#parts.onReady();
+  }
+
+  /** Bytes of batches that one request may have on its way through a proxy. */
+  get maxRequestBytes(): number {
+    return Number.isFinite(this.#stream.remainingBytes) ? LIMITED_REQUEST_BYTES : Infinity;
   }
 
   /** Requests sent and not answered. */
@@ -73,7 +117,7 @@ export class LeaderProduceStream {
 
   /** False while the transport has enough to send. */
   get isWritable(): boolean {
-    return this.#isWritable && !this.#isClosed;
+    return this.#isWritable && !this.#isClosed && this.#deferred.length === 0;
   }
 
   get isClosed(): boolean {
@@ -109,7 +153,20 @@ export class LeaderProduceStream {
   }
 
   #write(message: v1.ProduceStreamRequest): void {
+    if (this.#deferred.length > 0 || !this.#hasRoomFor(message)) {
+      this.#deferred.push(message);
+      this.#stream.end();
+      return;
+    }
+    this.#isFresh = false;
     if (!this.#stream.write(message)) this.#isWritable = false;
+  }
+
+  #hasRoomFor({ request }: v1.ProduceStreamRequest): boolean {
+    const { remainingBytes = Infinity } = this.#stream;
+    if (remainingBytes === Infinity || this.#isFresh) return true;
+    const bytes = (request?.entries ?? []).reduce((sum, entry) => sum + ENVELOPE_BYTES + batchBytes(entry), 0);
+    return bytes + ENVELOPE_BYTES + RESERVE_BYTES <= remainingBytes;
   }
 
   #onMessage({ correlationId, response, error, more }: v1.ProduceStreamResponse): void {
@@ -151,6 +208,11 @@ export class LeaderProduceStream {
   #now(): number {
     return this.#parts.environment.clock.monotonic();
   }
+}
+
+function batchBytes({ payload }: v1.ProduceEntry): number {
+  const plain = payload?.$case === 'conditional' ? payload.conditional.payload : payload;
+  return plain?.$case === 'batch' ? plain.batch.length : 0;
 }
 
 function receiptOf(

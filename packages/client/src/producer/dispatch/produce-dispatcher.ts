@@ -165,7 +165,8 @@ export class ProduceDispatcher {
     if (draft === undefined) {
       const stream = this.#stream(endpoint);
       if (!stream.isWritable || this.#isBusy(stream)) return false;
-      draft = new Draft(endpoint, stream, this.#requestBytes.get(endpoint.address) ?? this.#options.maxRequestSize);
+      const maxBytes = this.#requestBytes.get(endpoint.address) ?? this.#options.maxRequestSize;
+      draft = new Draft(endpoint, stream, Math.min(maxBytes, stream.maxRequestBytes));
       drafts.set(endpoint.address, draft);
     }
     const before = draft.parts.length;
