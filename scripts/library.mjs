@@ -1,4 +1,4 @@
-// `npm run library -- client|streams [--out FOLDER]`: packs a library without the server, for npm install. Takes the files
+// `npm run library -- client|streams|schemas [--out FOLDER]`: packs a library without the server, for npm install. Takes the files
 // that its entries lead to; the other packages of this repository come inside, those of npm by its manifest.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -12,6 +12,8 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const ON_DEMAND = new Set(['snappy', 'lz4-napi', '@bokuweb/zstd-wasm']);
 /** Loaded only to reach a bucket, which no export of a library does. */
 const LEFT_OUT = new Set(['@aws-sdk/client-s3', '@aws-sdk/lib-storage']);
+/** Used only if the application has them, in its own version. */
+const OPTIONAL_PEERS = { '@opentelemetry/api': '^1.0.0' };
 const SPECIFIER = /(?:\brequire(?:\.resolve)?\(|\bfrom\s*|\bimport\(|\bimport\s+)\s*["']([\w@./-]+)["']/g;
 
 const readJson = (...parts) => JSON.parse(fs.readFileSync(path.join(root, ...parts), 'utf8'));
@@ -43,13 +45,18 @@ export function reachable(entries) {
       }
     }
   }
-  return { files: [...found].sort(), external: [...external].filter((one) => !LEFT_OUT.has(one)).sort() };
+  return {
+    files: [...found].sort(),
+    external: [...external].filter((one) => !LEFT_OUT.has(one) && !(one in OPTIONAL_PEERS)).sort(),
+  };
 }
 
 export function pack(name, out) {
   const { version } = readJson('package.json');
   const manifest = readJson('packages', name, 'package.json');
-  const entries = Object.values(manifest.exports).map((target) => path.join('packages', name, target));
+  // The registry is the server's part of the schemas package.
+  const { './registry': _, ...exports } = manifest.exports;
+  const entries = Object.values(exports).map((target) => path.join('packages', name, target));
   const { files, external } = reachable(entries.flatMap((file) => [file, file.replace(/\.js$/, '.d.ts')]));
   const stage = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-library-'));
   try {
@@ -77,12 +84,14 @@ export function pack(name, out) {
       Object.fromEntries(
         external.filter((one) => ON_DEMAND.has(one) === isOptional).map((one) => [one, versions[one] ?? '*']),
       );
-    const { description, license, exports } = manifest;
+    const { description, license } = manifest;
     const { engines } = readJson('package.json');
     write('.', {
       ...{ name: manifest.name, version, description, license, engines, exports },
       dependencies: { ...needed(false), ...Object.fromEntries(own.map((one) => [one, version])) },
       optionalDependencies: needed(true),
+      peerDependencies: OPTIONAL_PEERS,
+      peerDependenciesMeta: Object.fromEntries(Object.keys(OPTIONAL_PEERS).map((one) => [one, { optional: true }])),
       bundleDependencies: own,
     });
     fs.copyFileSync(path.join(root, 'LICENSE'), path.join(stage, 'LICENSE'));
@@ -98,8 +107,8 @@ export function pack(name, out) {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [name = '', option, out = '.'] = process.argv.slice(2);
-  if (!['client', 'streams'].includes(name) || !['--out', undefined].includes(option)) {
-    console.error('usage: npm run library -- client|streams [--out FOLDER]');
+  if (!['client', 'streams', 'schemas'].includes(name) || !['--out', undefined].includes(option)) {
+    console.error('usage: npm run library -- client|streams|schemas [--out FOLDER]');
     process.exit(2);
   }
   const file = pack(name, out);

@@ -15,7 +15,12 @@ export type { ConnectionOptions, Route } from './options/connection-options.js';
 export { PRODUCER_OPTIONS } from './options/producer-options.js';
 export type { Acks, AllProducerOptions, ProducerOptions } from './options/producer-options.js';
 
-export { conflictOf } from '@barnabas/protocol';
+export { BarnabasError, conflictOf } from '@barnabas/protocol';
+export type { ClientAction, ErrorName } from '@barnabas/protocol';
+export { silentLogger } from '@barnabas/common';
+export type { LogFacts, Logger } from '@barnabas/common';
+export { createPinoLogger } from './pino-logger.js';
+export { withTraceContext } from './trace-context.js';
 
 export { BarnabasClient } from './client.js';
 export { consoleLogger, lineLogger } from './line-logger.js';

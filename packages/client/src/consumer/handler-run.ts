@@ -13,6 +13,7 @@
  */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
+import { withTraceContext } from '../trace-context.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { unreadable } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
@@ -138,7 +139,8 @@ export class HandlerRun {
       for (const record of recordsOf(assigned, batch)) {
         const { topic, partition } = assigned;
         const whole: ConsumerRecord = { topic, partition, ...record };
-        this.#push(work.add(at, this.#queueName(record), () => eachRecord(whole, { signal: assigned.signal })));
+        const handle = () => withTraceContext(whole, () => eachRecord(whole, { signal: assigned.signal }));
+        this.#push(work.add(at, this.#queueName(record), handle));
         at = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
     }

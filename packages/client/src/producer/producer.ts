@@ -21,6 +21,7 @@ import { encodeRecord } from './encode.js';
 import type { ProducerBatch, Resolve } from './producer-batch.js';
 import { ProducerIds, TransactionId } from './producer-ids.js';
 import type { ProducerIdSource } from './producer-ids.js';
+import { injectTraceContext } from '../trace-context.js';
 import { traceSends } from '../tracing.js';
 import { Transactions } from '../transactions/transactions.js';
 import type { OpenTransaction, Transaction } from '../transactions/transaction.js';
@@ -125,7 +126,7 @@ export class Producer {
    */
   async append(records: readonly ProducerRecord[], condition: AppendCondition): Promise<readonly RecordMetadata[]> {
     if (this.#closing !== undefined) throw closed();
-    const sources = records.map((record) => this.#intercept(record));
+    const sources = records.map((record) => this.#intercept(injectTraceContext(record)));
     if (this.#transactions !== undefined) return this.#appendWithin(this.#transactions, sources, condition);
     const appending = this.#conditional.append(sources, condition);
     this.#appending.add(appending);
@@ -170,7 +171,8 @@ export class Producer {
     return sent;
   }
 
-  #send(record: ProducerRecord): Promise<RecordMetadata> {
+  #send(given: ProducerRecord): Promise<RecordMetadata> {
+    const record = injectTraceContext(given);
     return this.#enter(this.#options.interceptors.length === 0 ? record : this.#intercept(record));
   }
 

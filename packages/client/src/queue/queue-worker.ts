@@ -8,6 +8,7 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
 import { partitionName } from '../records.js';
 import type { RecordBytes } from '../records.js';
+import { withTraceContext } from '../trace-context.js';
 import type { QueueConsumer } from './queue-consumer.js';
 import type { QueueRecord } from './queue-records.js';
 
@@ -76,8 +77,8 @@ export class QueueWorker {
     const { topic, partition, offset } = record;
     try {
       try {
-        const answer = await handler(record);
-        if (answer !== undefined) await reply(record, answer as RecordBytes);
+        const answer = await withTraceContext(record, () => handler(record));
+        if (answer !== undefined) await withTraceContext(record, () => reply(record, answer as RecordBytes));
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
         await consumer.acknowledge(record, error instanceof RejectRecord ? 'REJECT' : 'RELEASE', reason);
