@@ -20,7 +20,7 @@
 import { FetchSession, Membership } from '@barnabas/client/internals';
 import type { FetchedOffset } from '@barnabas/client';
 import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
-import { InvariantError } from '@barnabas/common';
+import { InvariantError, TurnBuffer } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER, peerHost } from '@barnabas/rpc';
@@ -35,6 +35,7 @@ import { lookUp } from './offset-lookup.js';
 import type { LookUp } from './offset-lookup.js';
 import { checkStart, checkSubscription } from './start-check.js';
 import type { CheckedStart } from './start-check.js';
+import { bundled } from './wire.js';
 import type { EncodedResponse, SubscribeOutput } from './wire.js';
 
 export interface SubscribeParts {
@@ -86,6 +87,8 @@ export class SubscribeSession {
   /** Subscribed topics that were unknown at the last check: each is reported once. */
   #missing: ReadonlySet<string> = new Set();
   #running: Running | undefined;
+  /** Records for the next message, if the client accepts several partitions in one. */
+  #outgoing: TurnBuffer<EncodedResponse> | undefined;
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
   #isBlocked = false;
@@ -140,7 +143,10 @@ export class SubscribeSession {
       if (request?.$case !== 'start') {
         throw new BarnabasError('INVALID_REQUEST', 'the first message of Subscribe is start: it says who joins');
       }
-      const { view } = this.#parts.router;
+      const { view, environment } = this.#parts.router;
+      if (request.start.acceptsMore === true) {
+        this.#outgoing = new TurnBuffer(environment.timers, (responses) => this.#writeEncoded(bundled(responses)));
+      }
       this.#begin(checkStart(request.start, (topic) => view.topic(topic)?.topicId ?? ''));
       return;
     }
@@ -259,6 +265,7 @@ export class SubscribeSession {
     const { subscription, membership } = running;
     switch (effect.kind) {
       case 'send':
+        this.#outgoing?.flush();
         this.#write({ response: effect.message });
         return;
       case 'fetch':
@@ -347,6 +354,11 @@ export class SubscribeSession {
     const { records, bytes, payload } = parcel;
     this.#parts.metrics.pushed(partition.topic, records, bytes);
     const encoded = payload as EncodedResponse;
+    if (this.#outgoing === undefined) this.#writeEncoded(encoded);
+    else this.#outgoing.add(encoded, encoded.bytes.length);
+  }
+
+  #writeEncoded(encoded: EncodedResponse): void {
     this.#write(this.#context.peer === LOCAL_PEER ? encoded.decode() : encoded);
   }
 
@@ -413,6 +425,7 @@ export class SubscribeSession {
   #end(error: BarnabasError | undefined): void {
     if (this.#isOver) return;
     if (error !== undefined) this.#parts.metrics.failed(error.errorName);
+    this.#outgoing?.flush();
     this.#close();
     this.#stream.end(error);
   }
@@ -420,6 +433,7 @@ export class SubscribeSession {
   #close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#outgoing?.clear();
     this.#parts.buffers?.give(this.#bufferBytes);
     this.#stopWatching();
     this.#timer?.cancel();

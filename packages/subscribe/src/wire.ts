@@ -8,6 +8,9 @@ import type { MessageType } from '@barnabas/rpc';
 
 /** SubscribeResponse.throttle_time_ms, a varint. */
 const THROTTLE_TIME_TAG = 9 << 3;
+/** SubscribeResponse.more and SubscribeResponseList.responses, both length-delimited. */
+const MORE_TAG = (10 << 3) | 2;
+const RESPONSES_TAG = (1 << 3) | 2;
 
 /** A SubscribeResponse, encoded. */
 export class EncodedResponse {
@@ -24,6 +27,23 @@ export class EncodedResponse {
     writeUnsigned(field, 1, ms);
     return new EncodedResponse(Buffer.concat([this.bytes, field]));
   }
+}
+
+/** One response with the others in its `more`. */
+export function bundled([first, ...others]: readonly [EncodedResponse, ...EncodedResponse[]]): EncodedResponse {
+  if (others.length === 0) return first;
+  const framedBytes = (length: number): number => 1 + sizeOfUnsigned(length) + length;
+  const listBytes = others.reduce((sum, { bytes }) => sum + framedBytes(bytes.length), 0);
+  const message = Buffer.allocUnsafe(first.bytes.length + framedBytes(listBytes));
+  let at = first.bytes.copy(message);
+  message[at] = MORE_TAG;
+  at = writeUnsigned(message, at + 1, listBytes);
+  for (const { bytes } of others) {
+    message[at] = RESPONSES_TAG;
+    at = writeUnsigned(message, at + 1, bytes.length);
+    at += bytes.copy(message, at);
+  }
+  return new EncodedResponse(message);
 }
 
 export type SubscribeOutput = v1.SubscribeResponse | EncodedResponse;

@@ -599,7 +599,10 @@ type SubscribeStart struct {
 	// its session timeout. At most 255 characters. Absent or empty: the node chooses. Ignored with `resume`.
 	MemberId *string `protobuf:"bytes,16,opt,name=member_id,json=memberId,proto3,oneof" json:"member_id,omitempty"`
 	// With `member_id`: 1 for the first stream, and one more for each further attempt. Absent or 0 means 1.
-	Incarnation   *int32 `protobuf:"varint,17,opt,name=incarnation,proto3,oneof" json:"incarnation,omitempty"`
+	Incarnation *int32 `protobuf:"varint,17,opt,name=incarnation,proto3,oneof" json:"incarnation,omitempty"`
+	// The client reads `more` of SubscribeResponse, so the node may send the records of many partitions in one message.
+	// Recommended with many partitions.
+	AcceptsMore   *bool `protobuf:"varint,18,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -751,6 +754,13 @@ func (x *SubscribeStart) GetIncarnation() int32 {
 		return *x.Incarnation
 	}
 	return 0
+}
+
+func (x *SubscribeStart) GetAcceptsMore() bool {
+	if x != nil && x.AcceptsMore != nil {
+		return *x.AcceptsMore
+	}
+	return false
 }
 
 // Takes up a membership whose stream broke.
@@ -1389,6 +1399,9 @@ type SubscribeResponse struct {
 	Response isSubscribeResponse_Response `protobuf_oneof:"response"`
 	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
 	ThrottleTimeMs *int32 `protobuf:"varint,9,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
+	// Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
+	// has set `accepts_more`.
+	More *SubscribeResponseList `protobuf:"bytes,10,opt,name=more,proto3,oneof" json:"more,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
@@ -1512,6 +1525,13 @@ func (x *SubscribeResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
+func (x *SubscribeResponse) GetMore() *SubscribeResponseList {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
 func (x *SubscribeResponse) GetHeartbeat() bool {
 	if x != nil && x.Heartbeat != nil {
 		return *x.Heartbeat
@@ -1580,6 +1600,52 @@ func (*SubscribeResponse_Sought) isSubscribeResponse_Response() {}
 
 func (*SubscribeResponse_PartitionError) isSubscribeResponse_Response() {}
 
+// Responses that share one message of a Subscribe stream.
+type SubscribeResponseList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In order. None of them sets `more`.
+	Responses     []*SubscribeResponse `protobuf:"bytes,1,rep,name=responses,proto3" json:"responses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubscribeResponseList) Reset() {
+	*x = SubscribeResponseList{}
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubscribeResponseList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubscribeResponseList) ProtoMessage() {}
+
+func (x *SubscribeResponseList) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubscribeResponseList.ProtoReflect.Descriptor instead.
+func (*SubscribeResponseList) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SubscribeResponseList) GetResponses() []*SubscribeResponse {
+	if x != nil {
+		return x.Responses
+	}
+	return nil
+}
+
 // What a resumption needs.
 type SubscribeJoined struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1597,7 +1663,7 @@ type SubscribeJoined struct {
 
 func (x *SubscribeJoined) Reset() {
 	*x = SubscribeJoined{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1675,7 @@ func (x *SubscribeJoined) String() string {
 func (*SubscribeJoined) ProtoMessage() {}
 
 func (x *SubscribeJoined) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1688,7 @@ func (x *SubscribeJoined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeJoined.ProtoReflect.Descriptor instead.
 func (*SubscribeJoined) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SubscribeJoined) GetMemberId() string {
@@ -1667,7 +1733,7 @@ type SubscribeAssigned struct {
 
 func (x *SubscribeAssigned) Reset() {
 	*x = SubscribeAssigned{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1679,7 +1745,7 @@ func (x *SubscribeAssigned) String() string {
 func (*SubscribeAssigned) ProtoMessage() {}
 
 func (x *SubscribeAssigned) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1692,7 +1758,7 @@ func (x *SubscribeAssigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeAssigned.ProtoReflect.Descriptor instead.
 func (*SubscribeAssigned) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SubscribeAssigned) GetMemberEpoch() int32 {
@@ -1725,7 +1791,7 @@ type SubscribeRevoked struct {
 
 func (x *SubscribeRevoked) Reset() {
 	*x = SubscribeRevoked{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +1803,7 @@ func (x *SubscribeRevoked) String() string {
 func (*SubscribeRevoked) ProtoMessage() {}
 
 func (x *SubscribeRevoked) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +1816,7 @@ func (x *SubscribeRevoked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeRevoked.ProtoReflect.Descriptor instead.
 func (*SubscribeRevoked) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SubscribeRevoked) GetPartitions() []*GroupPartition {
@@ -1780,7 +1846,7 @@ type SubscribeLost struct {
 
 func (x *SubscribeLost) Reset() {
 	*x = SubscribeLost{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1858,7 @@ func (x *SubscribeLost) String() string {
 func (*SubscribeLost) ProtoMessage() {}
 
 func (x *SubscribeLost) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1871,7 @@ func (x *SubscribeLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeLost.ProtoReflect.Descriptor instead.
 func (*SubscribeLost) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SubscribeLost) GetPartitions() []*GroupPartition {
@@ -1844,7 +1910,7 @@ type SubscribeRecords struct {
 
 func (x *SubscribeRecords) Reset() {
 	*x = SubscribeRecords{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1922,7 @@ func (x *SubscribeRecords) String() string {
 func (*SubscribeRecords) ProtoMessage() {}
 
 func (x *SubscribeRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1935,7 @@ func (x *SubscribeRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeRecords.ProtoReflect.Descriptor instead.
 func (*SubscribeRecords) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SubscribeRecords) GetTopic() string {
@@ -1929,7 +1995,7 @@ type SubscribeCommitted struct {
 
 func (x *SubscribeCommitted) Reset() {
 	*x = SubscribeCommitted{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2007,7 @@ func (x *SubscribeCommitted) String() string {
 func (*SubscribeCommitted) ProtoMessage() {}
 
 func (x *SubscribeCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2020,7 @@ func (x *SubscribeCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeCommitted.ProtoReflect.Descriptor instead.
 func (*SubscribeCommitted) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SubscribeCommitted) GetCorrelationId() uint64 {
@@ -1993,7 +2059,7 @@ type SubscribeSought struct {
 
 func (x *SubscribeSought) Reset() {
 	*x = SubscribeSought{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2071,7 @@ func (x *SubscribeSought) String() string {
 func (*SubscribeSought) ProtoMessage() {}
 
 func (x *SubscribeSought) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2084,7 @@ func (x *SubscribeSought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeSought.ProtoReflect.Descriptor instead.
 func (*SubscribeSought) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SubscribeSought) GetCorrelationId() uint64 {
@@ -2053,7 +2119,7 @@ type SubscribePartitionError struct {
 
 func (x *SubscribePartitionError) Reset() {
 	*x = SubscribePartitionError{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2131,7 @@ func (x *SubscribePartitionError) String() string {
 func (*SubscribePartitionError) ProtoMessage() {}
 
 func (x *SubscribePartitionError) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2144,7 @@ func (x *SubscribePartitionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribePartitionError.ProtoReflect.Descriptor instead.
 func (*SubscribePartitionError) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SubscribePartitionError) GetPartition() *GroupPartition {
@@ -2159,7 +2225,7 @@ type ConsumerGroupHeartbeatRequest struct {
 
 func (x *ConsumerGroupHeartbeatRequest) Reset() {
 	*x = ConsumerGroupHeartbeatRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2237,7 @@ func (x *ConsumerGroupHeartbeatRequest) String() string {
 func (*ConsumerGroupHeartbeatRequest) ProtoMessage() {}
 
 func (x *ConsumerGroupHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2250,7 @@ func (x *ConsumerGroupHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ConsumerGroupHeartbeatRequest) GetGroupId() string {
@@ -2331,7 +2397,7 @@ type ReadyPartitions struct {
 
 func (x *ReadyPartitions) Reset() {
 	*x = ReadyPartitions{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2409,7 @@ func (x *ReadyPartitions) String() string {
 func (*ReadyPartitions) ProtoMessage() {}
 
 func (x *ReadyPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2422,7 @@ func (x *ReadyPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadyPartitions.ProtoReflect.Descriptor instead.
 func (*ReadyPartitions) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadyPartitions) GetPartitions() []*GroupPartition {
@@ -2379,7 +2445,7 @@ type GroupSubscription struct {
 
 func (x *GroupSubscription) Reset() {
 	*x = GroupSubscription{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2457,7 @@ func (x *GroupSubscription) String() string {
 func (*GroupSubscription) ProtoMessage() {}
 
 func (x *GroupSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2470,7 @@ func (x *GroupSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSubscription.ProtoReflect.Descriptor instead.
 func (*GroupSubscription) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GroupSubscription) GetTopics() []string {
@@ -2434,7 +2500,7 @@ type OwnedPartitions struct {
 
 func (x *OwnedPartitions) Reset() {
 	*x = OwnedPartitions{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2512,7 @@ func (x *OwnedPartitions) String() string {
 func (*OwnedPartitions) ProtoMessage() {}
 
 func (x *OwnedPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2525,7 @@ func (x *OwnedPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedPartitions.ProtoReflect.Descriptor instead.
 func (*OwnedPartitions) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OwnedPartitions) GetAppliedVersion() int32 {
@@ -2495,7 +2561,7 @@ type ConsumerGroupHeartbeatResponse struct {
 
 func (x *ConsumerGroupHeartbeatResponse) Reset() {
 	*x = ConsumerGroupHeartbeatResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2507,7 +2573,7 @@ func (x *ConsumerGroupHeartbeatResponse) String() string {
 func (*ConsumerGroupHeartbeatResponse) ProtoMessage() {}
 
 func (x *ConsumerGroupHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2520,7 +2586,7 @@ func (x *ConsumerGroupHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ConsumerGroupHeartbeatResponse) GetMemberEpoch() int32 {
@@ -2571,7 +2637,7 @@ type GroupAssignment struct {
 
 func (x *GroupAssignment) Reset() {
 	*x = GroupAssignment{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2649,7 @@ func (x *GroupAssignment) String() string {
 func (*GroupAssignment) ProtoMessage() {}
 
 func (x *GroupAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2662,7 @@ func (x *GroupAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssignment.ProtoReflect.Descriptor instead.
 func (*GroupAssignment) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GroupAssignment) GetVersion() int32 {
@@ -2641,7 +2707,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2719,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2732,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommitOffsetsRequest) GetGroupId() string {
@@ -2740,7 +2806,7 @@ type OffsetTransaction struct {
 
 func (x *OffsetTransaction) Reset() {
 	*x = OffsetTransaction{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2818,7 @@ func (x *OffsetTransaction) String() string {
 func (*OffsetTransaction) ProtoMessage() {}
 
 func (x *OffsetTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2831,7 @@ func (x *OffsetTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetTransaction.ProtoReflect.Descriptor instead.
 func (*OffsetTransaction) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OffsetTransaction) GetTransactionalId() string {
@@ -2819,7 +2885,7 @@ type OffsetToCommit struct {
 
 func (x *OffsetToCommit) Reset() {
 	*x = OffsetToCommit{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2897,7 @@ func (x *OffsetToCommit) String() string {
 func (*OffsetToCommit) ProtoMessage() {}
 
 func (x *OffsetToCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2910,7 @@ func (x *OffsetToCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetToCommit.ProtoReflect.Descriptor instead.
 func (*OffsetToCommit) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OffsetToCommit) GetPartition() *GroupPartition {
@@ -2909,7 +2975,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +2987,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3000,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommitOffsetsResponse) GetResults() []*CommittedOffsetResult {
@@ -2964,7 +3030,7 @@ type CommittedOffsetResult struct {
 
 func (x *CommittedOffsetResult) Reset() {
 	*x = CommittedOffsetResult{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2976,7 +3042,7 @@ func (x *CommittedOffsetResult) String() string {
 func (*CommittedOffsetResult) ProtoMessage() {}
 
 func (x *CommittedOffsetResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2989,7 +3055,7 @@ func (x *CommittedOffsetResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedOffsetResult.ProtoReflect.Descriptor instead.
 func (*CommittedOffsetResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CommittedOffsetResult) GetPartition() *GroupPartition {
@@ -3028,7 +3094,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3040,7 +3106,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3053,7 +3119,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{34}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FetchOffsetsRequest) GetGroupId() string {
@@ -3111,7 +3177,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3189,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3202,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{35}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*FetchedOffset {
@@ -3181,7 +3247,7 @@ type FetchedOffset struct {
 
 func (x *FetchedOffset) Reset() {
 	*x = FetchedOffset{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3259,7 @@ func (x *FetchedOffset) String() string {
 func (*FetchedOffset) ProtoMessage() {}
 
 func (x *FetchedOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3272,7 @@ func (x *FetchedOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchedOffset.ProtoReflect.Descriptor instead.
 func (*FetchedOffset) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{36}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FetchedOffset) GetPartition() *GroupPartition {
@@ -3285,7 +3351,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[37]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3297,7 +3363,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[37]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3310,7 +3376,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{37}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteOffsetsRequest) GetGroupId() string {
@@ -3340,7 +3406,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[38]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3352,7 +3418,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[38]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3365,7 +3431,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{38}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteOffsetsResponse) GetResults() []*CommittedOffsetResult {
@@ -3393,7 +3459,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3405,7 +3471,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3418,7 +3484,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{39}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListGroupsRequest) GetStates() []GroupState {
@@ -3441,7 +3507,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3453,7 +3519,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3466,7 +3532,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{40}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ListedGroup {
@@ -3505,7 +3571,7 @@ type ListedGroup struct {
 
 func (x *ListedGroup) Reset() {
 	*x = ListedGroup{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3583,7 @@ func (x *ListedGroup) String() string {
 func (*ListedGroup) ProtoMessage() {}
 
 func (x *ListedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3596,7 @@ func (x *ListedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedGroup.ProtoReflect.Descriptor instead.
 func (*ListedGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{41}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListedGroup) GetGroupId() string {
@@ -3586,7 +3652,7 @@ type DescribeGroupsRequest struct {
 
 func (x *DescribeGroupsRequest) Reset() {
 	*x = DescribeGroupsRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3598,7 +3664,7 @@ func (x *DescribeGroupsRequest) String() string {
 func (*DescribeGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3611,7 +3677,7 @@ func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{42}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DescribeGroupsRequest) GetGroupIds() []string {
@@ -3632,7 +3698,7 @@ type DescribeGroupsResponse struct {
 
 func (x *DescribeGroupsResponse) Reset() {
 	*x = DescribeGroupsResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3710,7 @@ func (x *DescribeGroupsResponse) String() string {
 func (*DescribeGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3723,7 @@ func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{43}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DescribeGroupsResponse) GetGroups() []*DescribedGroup {
@@ -3694,7 +3760,7 @@ type DescribedGroup struct {
 
 func (x *DescribedGroup) Reset() {
 	*x = DescribedGroup{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +3772,7 @@ func (x *DescribedGroup) String() string {
 func (*DescribedGroup) ProtoMessage() {}
 
 func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +3785,7 @@ func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedGroup.ProtoReflect.Descriptor instead.
 func (*DescribedGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{44}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DescribedGroup) GetGroupId() string {
@@ -3812,7 +3878,7 @@ type DescribedMember struct {
 
 func (x *DescribedMember) Reset() {
 	*x = DescribedMember{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3824,7 +3890,7 @@ func (x *DescribedMember) String() string {
 func (*DescribedMember) ProtoMessage() {}
 
 func (x *DescribedMember) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3837,7 +3903,7 @@ func (x *DescribedMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedMember.ProtoReflect.Descriptor instead.
 func (*DescribedMember) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{45}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DescribedMember) GetMemberId() string {
@@ -3914,7 +3980,7 @@ type DeleteGroupsRequest struct {
 
 func (x *DeleteGroupsRequest) Reset() {
 	*x = DeleteGroupsRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3926,7 +3992,7 @@ func (x *DeleteGroupsRequest) String() string {
 func (*DeleteGroupsRequest) ProtoMessage() {}
 
 func (x *DeleteGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3939,7 +4005,7 @@ func (x *DeleteGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{46}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeleteGroupsRequest) GetGroupIds() []string {
@@ -3960,7 +4026,7 @@ type DeleteGroupsResponse struct {
 
 func (x *DeleteGroupsResponse) Reset() {
 	*x = DeleteGroupsResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4038,7 @@ func (x *DeleteGroupsResponse) String() string {
 func (*DeleteGroupsResponse) ProtoMessage() {}
 
 func (x *DeleteGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4051,7 @@ func (x *DeleteGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{47}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DeleteGroupsResponse) GetResults() []*DeletedGroup {
@@ -4008,7 +4074,7 @@ type DeletedGroup struct {
 
 func (x *DeletedGroup) Reset() {
 	*x = DeletedGroup{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4020,7 +4086,7 @@ func (x *DeletedGroup) String() string {
 func (*DeletedGroup) ProtoMessage() {}
 
 func (x *DeletedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4033,7 +4099,7 @@ func (x *DeletedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedGroup.ProtoReflect.Descriptor instead.
 func (*DeletedGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{48}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DeletedGroup) GetGroupId() string {
@@ -4061,7 +4127,7 @@ type FindCoordinatorRequest struct {
 
 func (x *FindCoordinatorRequest) Reset() {
 	*x = FindCoordinatorRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4139,7 @@ func (x *FindCoordinatorRequest) String() string {
 func (*FindCoordinatorRequest) ProtoMessage() {}
 
 func (x *FindCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4152,7 @@ func (x *FindCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*FindCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{49}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FindCoordinatorRequest) GetGroupIds() []string {
@@ -4107,7 +4173,7 @@ type FindCoordinatorResponse struct {
 
 func (x *FindCoordinatorResponse) Reset() {
 	*x = FindCoordinatorResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4185,7 @@ func (x *FindCoordinatorResponse) String() string {
 func (*FindCoordinatorResponse) ProtoMessage() {}
 
 func (x *FindCoordinatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4198,7 @@ func (x *FindCoordinatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCoordinatorResponse.ProtoReflect.Descriptor instead.
 func (*FindCoordinatorResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{50}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FindCoordinatorResponse) GetCoordinators() []*GroupCoordinator {
@@ -4161,7 +4227,7 @@ type GroupCoordinator struct {
 
 func (x *GroupCoordinator) Reset() {
 	*x = GroupCoordinator{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[51]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4173,7 +4239,7 @@ func (x *GroupCoordinator) String() string {
 func (*GroupCoordinator) ProtoMessage() {}
 
 func (x *GroupCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[51]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4186,7 +4252,7 @@ func (x *GroupCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCoordinator.ProtoReflect.Descriptor instead.
 func (*GroupCoordinator) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{51}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GroupCoordinator) GetGroupId() string {
@@ -4258,7 +4324,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[52]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4270,7 +4336,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[52]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4283,7 +4349,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{52}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *JoinGroupRequest) GetGroupId() string {
@@ -4376,7 +4442,7 @@ type GroupProtocol struct {
 
 func (x *GroupProtocol) Reset() {
 	*x = GroupProtocol{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[53]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4388,7 +4454,7 @@ func (x *GroupProtocol) String() string {
 func (*GroupProtocol) ProtoMessage() {}
 
 func (x *GroupProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[53]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4401,7 +4467,7 @@ func (x *GroupProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupProtocol.ProtoReflect.Descriptor instead.
 func (*GroupProtocol) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{53}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GroupProtocol) GetName() string {
@@ -4439,7 +4505,7 @@ type JoinGroupResponse struct {
 
 func (x *JoinGroupResponse) Reset() {
 	*x = JoinGroupResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[54]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4517,7 @@ func (x *JoinGroupResponse) String() string {
 func (*JoinGroupResponse) ProtoMessage() {}
 
 func (x *JoinGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[54]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4530,7 @@ func (x *JoinGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupResponse.ProtoReflect.Descriptor instead.
 func (*JoinGroupResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{54}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JoinGroupResponse) GetWaiting() bool {
@@ -4524,7 +4590,7 @@ type JoinedMember struct {
 
 func (x *JoinedMember) Reset() {
 	*x = JoinedMember{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[55]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +4602,7 @@ func (x *JoinedMember) String() string {
 func (*JoinedMember) ProtoMessage() {}
 
 func (x *JoinedMember) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[55]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +4615,7 @@ func (x *JoinedMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinedMember.ProtoReflect.Descriptor instead.
 func (*JoinedMember) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{55}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *JoinedMember) GetMemberId() string {
@@ -4594,7 +4660,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[56]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4606,7 +4672,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[56]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4619,7 +4685,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{56}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SyncGroupRequest) GetGroupId() string {
@@ -4677,7 +4743,7 @@ type ClassicAssignment struct {
 
 func (x *ClassicAssignment) Reset() {
 	*x = ClassicAssignment{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4755,7 @@ func (x *ClassicAssignment) String() string {
 func (*ClassicAssignment) ProtoMessage() {}
 
 func (x *ClassicAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4768,7 @@ func (x *ClassicAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicAssignment.ProtoReflect.Descriptor instead.
 func (*ClassicAssignment) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{57}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ClassicAssignment) GetMemberId() string {
@@ -4734,7 +4800,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4746,7 +4812,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4759,7 +4825,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{58}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SyncGroupResponse) GetWaiting() bool {
@@ -4800,7 +4866,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4812,7 +4878,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4825,7 +4891,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{59}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *HeartbeatRequest) GetGroupId() string {
@@ -4867,7 +4933,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4879,7 +4945,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4892,7 +4958,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{60}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *HeartbeatResponse) GetError() *Error {
@@ -4917,7 +4983,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4929,7 +4995,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4942,7 +5008,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{61}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LeaveGroupRequest) GetGroupId() string {
@@ -4977,7 +5043,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4989,7 +5055,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_group_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_group_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5002,7 +5068,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LeaveGroupResponse) GetError() *Error {
@@ -5036,7 +5102,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
 	"\arequestB\f\n" +
 	"\n" +
-	"_heartbeat\"\x8c\x06\n" +
+	"_heartbeat\"\xc5\x06\n" +
 	"\x0eSubscribeStart\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x18\n" +
@@ -5057,10 +5123,12 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x06credit\x18\x0e \x01(\v2\x1c.barnabas.v1.SubscribeCreditR\x06credit\x124\n" +
 	"\x06resume\x18\x0f \x01(\v2\x1c.barnabas.v1.SubscribeResumeR\x06resume\x12 \n" +
 	"\tmember_id\x18\x10 \x01(\tH\x00R\bmemberId\x88\x01\x01\x12%\n" +
-	"\vincarnation\x18\x11 \x01(\x05H\x01R\vincarnation\x88\x01\x01B\f\n" +
+	"\vincarnation\x18\x11 \x01(\x05H\x01R\vincarnation\x88\x01\x01\x12&\n" +
+	"\faccepts_more\x18\x12 \x01(\bH\x02R\vacceptsMore\x88\x01\x01B\f\n" +
 	"\n" +
 	"_member_idB\x0e\n" +
-	"\f_incarnation\"\xa9\x01\n" +
+	"\f_incarnationB\x0f\n" +
+	"\r_accepts_more\"\xa9\x01\n" +
 	"\x0fSubscribeResume\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12!\n" +
 	"\fmember_epoch\x18\x02 \x01(\x05R\vmemberEpoch\x12 \n" +
@@ -5096,7 +5164,7 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\"\x10\n" +
 	"\x0eSubscribeAlive\"\x14\n" +
-	"\x12SubscribeRebalance\"\xfc\x04\n" +
+	"\x12SubscribeRebalance\"\xc2\x05\n" +
 	"\x11SubscribeResponse\x126\n" +
 	"\x06joined\x18\x01 \x01(\v2\x1c.barnabas.v1.SubscribeJoinedH\x00R\x06joined\x12<\n" +
 	"\bassigned\x18\x02 \x01(\v2\x1e.barnabas.v1.SubscribeAssignedH\x00R\bassigned\x129\n" +
@@ -5106,13 +5174,18 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\tcommitted\x18\x06 \x01(\v2\x1f.barnabas.v1.SubscribeCommittedH\x00R\tcommitted\x126\n" +
 	"\x06sought\x18\a \x01(\v2\x1c.barnabas.v1.SubscribeSoughtH\x00R\x06sought\x12O\n" +
 	"\x0fpartition_error\x18\b \x01(\v2$.barnabas.v1.SubscribePartitionErrorH\x00R\x0epartitionError\x12-\n" +
-	"\x10throttle_time_ms\x18\t \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\n" +
+	"\x10throttle_time_ms\x18\t \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x12;\n" +
+	"\x04more\x18\n" +
+	" \x01(\v2\".barnabas.v1.SubscribeResponseListH\x02R\x04more\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x03R\theartbeat\x88\x01\x01B\n" +
 	"\n" +
 	"\bresponseB\x13\n" +
-	"\x11_throttle_time_msB\f\n" +
+	"\x11_throttle_time_msB\a\n" +
+	"\x05_moreB\f\n" +
 	"\n" +
-	"_heartbeat\"\xa1\x01\n" +
+	"_heartbeat\"U\n" +
+	"\x15SubscribeResponseList\x12<\n" +
+	"\tresponses\x18\x01 \x03(\v2\x1e.barnabas.v1.SubscribeResponseR\tresponses\"\xa1\x01\n" +
 	"\x0fSubscribeJoined\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12!\n" +
 	"\fmember_epoch\x18\x02 \x01(\x05R\vmemberEpoch\x12 \n" +
@@ -5472,7 +5545,7 @@ func file_barnabas_v1_group_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_group_service_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_barnabas_v1_group_service_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_barnabas_v1_group_service_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_barnabas_v1_group_service_proto_goTypes = []any{
 	(DeliveryMode)(0),                      // 0: barnabas.v1.DeliveryMode
 	(AutoOffsetReset)(0),                   // 1: barnabas.v1.AutoOffsetReset
@@ -5493,61 +5566,62 @@ var file_barnabas_v1_group_service_proto_goTypes = []any{
 	(*SubscribeAlive)(nil),                 // 16: barnabas.v1.SubscribeAlive
 	(*SubscribeRebalance)(nil),             // 17: barnabas.v1.SubscribeRebalance
 	(*SubscribeResponse)(nil),              // 18: barnabas.v1.SubscribeResponse
-	(*SubscribeJoined)(nil),                // 19: barnabas.v1.SubscribeJoined
-	(*SubscribeAssigned)(nil),              // 20: barnabas.v1.SubscribeAssigned
-	(*SubscribeRevoked)(nil),               // 21: barnabas.v1.SubscribeRevoked
-	(*SubscribeLost)(nil),                  // 22: barnabas.v1.SubscribeLost
-	(*SubscribeRecords)(nil),               // 23: barnabas.v1.SubscribeRecords
-	(*SubscribeCommitted)(nil),             // 24: barnabas.v1.SubscribeCommitted
-	(*SubscribeSought)(nil),                // 25: barnabas.v1.SubscribeSought
-	(*SubscribePartitionError)(nil),        // 26: barnabas.v1.SubscribePartitionError
-	(*ConsumerGroupHeartbeatRequest)(nil),  // 27: barnabas.v1.ConsumerGroupHeartbeatRequest
-	(*ReadyPartitions)(nil),                // 28: barnabas.v1.ReadyPartitions
-	(*GroupSubscription)(nil),              // 29: barnabas.v1.GroupSubscription
-	(*OwnedPartitions)(nil),                // 30: barnabas.v1.OwnedPartitions
-	(*ConsumerGroupHeartbeatResponse)(nil), // 31: barnabas.v1.ConsumerGroupHeartbeatResponse
-	(*GroupAssignment)(nil),                // 32: barnabas.v1.GroupAssignment
-	(*CommitOffsetsRequest)(nil),           // 33: barnabas.v1.CommitOffsetsRequest
-	(*OffsetTransaction)(nil),              // 34: barnabas.v1.OffsetTransaction
-	(*OffsetToCommit)(nil),                 // 35: barnabas.v1.OffsetToCommit
-	(*CommitOffsetsResponse)(nil),          // 36: barnabas.v1.CommitOffsetsResponse
-	(*CommittedOffsetResult)(nil),          // 37: barnabas.v1.CommittedOffsetResult
-	(*FetchOffsetsRequest)(nil),            // 38: barnabas.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),           // 39: barnabas.v1.FetchOffsetsResponse
-	(*FetchedOffset)(nil),                  // 40: barnabas.v1.FetchedOffset
-	(*DeleteOffsetsRequest)(nil),           // 41: barnabas.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),          // 42: barnabas.v1.DeleteOffsetsResponse
-	(*ListGroupsRequest)(nil),              // 43: barnabas.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),             // 44: barnabas.v1.ListGroupsResponse
-	(*ListedGroup)(nil),                    // 45: barnabas.v1.ListedGroup
-	(*DescribeGroupsRequest)(nil),          // 46: barnabas.v1.DescribeGroupsRequest
-	(*DescribeGroupsResponse)(nil),         // 47: barnabas.v1.DescribeGroupsResponse
-	(*DescribedGroup)(nil),                 // 48: barnabas.v1.DescribedGroup
-	(*DescribedMember)(nil),                // 49: barnabas.v1.DescribedMember
-	(*DeleteGroupsRequest)(nil),            // 50: barnabas.v1.DeleteGroupsRequest
-	(*DeleteGroupsResponse)(nil),           // 51: barnabas.v1.DeleteGroupsResponse
-	(*DeletedGroup)(nil),                   // 52: barnabas.v1.DeletedGroup
-	(*FindCoordinatorRequest)(nil),         // 53: barnabas.v1.FindCoordinatorRequest
-	(*FindCoordinatorResponse)(nil),        // 54: barnabas.v1.FindCoordinatorResponse
-	(*GroupCoordinator)(nil),               // 55: barnabas.v1.GroupCoordinator
-	(*JoinGroupRequest)(nil),               // 56: barnabas.v1.JoinGroupRequest
-	(*GroupProtocol)(nil),                  // 57: barnabas.v1.GroupProtocol
-	(*JoinGroupResponse)(nil),              // 58: barnabas.v1.JoinGroupResponse
-	(*JoinedMember)(nil),                   // 59: barnabas.v1.JoinedMember
-	(*SyncGroupRequest)(nil),               // 60: barnabas.v1.SyncGroupRequest
-	(*ClassicAssignment)(nil),              // 61: barnabas.v1.ClassicAssignment
-	(*SyncGroupResponse)(nil),              // 62: barnabas.v1.SyncGroupResponse
-	(*HeartbeatRequest)(nil),               // 63: barnabas.v1.HeartbeatRequest
-	(*HeartbeatResponse)(nil),              // 64: barnabas.v1.HeartbeatResponse
-	(*LeaveGroupRequest)(nil),              // 65: barnabas.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),             // 66: barnabas.v1.LeaveGroupResponse
-	(IsolationLevel)(0),                    // 67: barnabas.v1.IsolationLevel
-	(*Error)(nil),                          // 68: barnabas.v1.Error
-	(*ConsumedRecord)(nil),                 // 69: barnabas.v1.ConsumedRecord
-	(*StreamsGroupHeartbeatRequest)(nil),   // 70: barnabas.v1.StreamsGroupHeartbeatRequest
-	(*DescribeStreamsGroupsRequest)(nil),   // 71: barnabas.v1.DescribeStreamsGroupsRequest
-	(*StreamsGroupHeartbeatResponse)(nil),  // 72: barnabas.v1.StreamsGroupHeartbeatResponse
-	(*DescribeStreamsGroupsResponse)(nil),  // 73: barnabas.v1.DescribeStreamsGroupsResponse
+	(*SubscribeResponseList)(nil),          // 19: barnabas.v1.SubscribeResponseList
+	(*SubscribeJoined)(nil),                // 20: barnabas.v1.SubscribeJoined
+	(*SubscribeAssigned)(nil),              // 21: barnabas.v1.SubscribeAssigned
+	(*SubscribeRevoked)(nil),               // 22: barnabas.v1.SubscribeRevoked
+	(*SubscribeLost)(nil),                  // 23: barnabas.v1.SubscribeLost
+	(*SubscribeRecords)(nil),               // 24: barnabas.v1.SubscribeRecords
+	(*SubscribeCommitted)(nil),             // 25: barnabas.v1.SubscribeCommitted
+	(*SubscribeSought)(nil),                // 26: barnabas.v1.SubscribeSought
+	(*SubscribePartitionError)(nil),        // 27: barnabas.v1.SubscribePartitionError
+	(*ConsumerGroupHeartbeatRequest)(nil),  // 28: barnabas.v1.ConsumerGroupHeartbeatRequest
+	(*ReadyPartitions)(nil),                // 29: barnabas.v1.ReadyPartitions
+	(*GroupSubscription)(nil),              // 30: barnabas.v1.GroupSubscription
+	(*OwnedPartitions)(nil),                // 31: barnabas.v1.OwnedPartitions
+	(*ConsumerGroupHeartbeatResponse)(nil), // 32: barnabas.v1.ConsumerGroupHeartbeatResponse
+	(*GroupAssignment)(nil),                // 33: barnabas.v1.GroupAssignment
+	(*CommitOffsetsRequest)(nil),           // 34: barnabas.v1.CommitOffsetsRequest
+	(*OffsetTransaction)(nil),              // 35: barnabas.v1.OffsetTransaction
+	(*OffsetToCommit)(nil),                 // 36: barnabas.v1.OffsetToCommit
+	(*CommitOffsetsResponse)(nil),          // 37: barnabas.v1.CommitOffsetsResponse
+	(*CommittedOffsetResult)(nil),          // 38: barnabas.v1.CommittedOffsetResult
+	(*FetchOffsetsRequest)(nil),            // 39: barnabas.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),           // 40: barnabas.v1.FetchOffsetsResponse
+	(*FetchedOffset)(nil),                  // 41: barnabas.v1.FetchedOffset
+	(*DeleteOffsetsRequest)(nil),           // 42: barnabas.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),          // 43: barnabas.v1.DeleteOffsetsResponse
+	(*ListGroupsRequest)(nil),              // 44: barnabas.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),             // 45: barnabas.v1.ListGroupsResponse
+	(*ListedGroup)(nil),                    // 46: barnabas.v1.ListedGroup
+	(*DescribeGroupsRequest)(nil),          // 47: barnabas.v1.DescribeGroupsRequest
+	(*DescribeGroupsResponse)(nil),         // 48: barnabas.v1.DescribeGroupsResponse
+	(*DescribedGroup)(nil),                 // 49: barnabas.v1.DescribedGroup
+	(*DescribedMember)(nil),                // 50: barnabas.v1.DescribedMember
+	(*DeleteGroupsRequest)(nil),            // 51: barnabas.v1.DeleteGroupsRequest
+	(*DeleteGroupsResponse)(nil),           // 52: barnabas.v1.DeleteGroupsResponse
+	(*DeletedGroup)(nil),                   // 53: barnabas.v1.DeletedGroup
+	(*FindCoordinatorRequest)(nil),         // 54: barnabas.v1.FindCoordinatorRequest
+	(*FindCoordinatorResponse)(nil),        // 55: barnabas.v1.FindCoordinatorResponse
+	(*GroupCoordinator)(nil),               // 56: barnabas.v1.GroupCoordinator
+	(*JoinGroupRequest)(nil),               // 57: barnabas.v1.JoinGroupRequest
+	(*GroupProtocol)(nil),                  // 58: barnabas.v1.GroupProtocol
+	(*JoinGroupResponse)(nil),              // 59: barnabas.v1.JoinGroupResponse
+	(*JoinedMember)(nil),                   // 60: barnabas.v1.JoinedMember
+	(*SyncGroupRequest)(nil),               // 61: barnabas.v1.SyncGroupRequest
+	(*ClassicAssignment)(nil),              // 62: barnabas.v1.ClassicAssignment
+	(*SyncGroupResponse)(nil),              // 63: barnabas.v1.SyncGroupResponse
+	(*HeartbeatRequest)(nil),               // 64: barnabas.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),              // 65: barnabas.v1.HeartbeatResponse
+	(*LeaveGroupRequest)(nil),              // 66: barnabas.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),             // 67: barnabas.v1.LeaveGroupResponse
+	(IsolationLevel)(0),                    // 68: barnabas.v1.IsolationLevel
+	(*Error)(nil),                          // 69: barnabas.v1.Error
+	(*ConsumedRecord)(nil),                 // 70: barnabas.v1.ConsumedRecord
+	(*StreamsGroupHeartbeatRequest)(nil),   // 71: barnabas.v1.StreamsGroupHeartbeatRequest
+	(*DescribeStreamsGroupsRequest)(nil),   // 72: barnabas.v1.DescribeStreamsGroupsRequest
+	(*StreamsGroupHeartbeatResponse)(nil),  // 73: barnabas.v1.StreamsGroupHeartbeatResponse
+	(*DescribeStreamsGroupsResponse)(nil),  // 74: barnabas.v1.DescribeStreamsGroupsResponse
 }
 var file_barnabas_v1_group_service_proto_depIdxs = []int32{
 	6,   // 0: barnabas.v1.SubscribeRequest.start:type_name -> barnabas.v1.SubscribeStart
@@ -5562,7 +5636,7 @@ var file_barnabas_v1_group_service_proto_depIdxs = []int32{
 	17,  // 9: barnabas.v1.SubscribeRequest.rebalance:type_name -> barnabas.v1.SubscribeRebalance
 	1,   // 10: barnabas.v1.SubscribeStart.auto_offset_reset:type_name -> barnabas.v1.AutoOffsetReset
 	0,   // 11: barnabas.v1.SubscribeStart.delivery:type_name -> barnabas.v1.DeliveryMode
-	67,  // 12: barnabas.v1.SubscribeStart.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	68,  // 12: barnabas.v1.SubscribeStart.isolation_level:type_name -> barnabas.v1.IsolationLevel
 	2,   // 13: barnabas.v1.SubscribeStart.credit_mode:type_name -> barnabas.v1.CreditMode
 	9,   // 14: barnabas.v1.SubscribeStart.credit:type_name -> barnabas.v1.SubscribeCredit
 	7,   // 15: barnabas.v1.SubscribeStart.resume:type_name -> barnabas.v1.SubscribeResume
@@ -5573,105 +5647,107 @@ var file_barnabas_v1_group_service_proto_depIdxs = []int32{
 	4,   // 20: barnabas.v1.SubscribePause.paused:type_name -> barnabas.v1.GroupPartition
 	4,   // 21: barnabas.v1.SubscribePause.resumed:type_name -> barnabas.v1.GroupPartition
 	4,   // 22: barnabas.v1.SubscribeReleased.partitions:type_name -> barnabas.v1.GroupPartition
-	19,  // 23: barnabas.v1.SubscribeResponse.joined:type_name -> barnabas.v1.SubscribeJoined
-	20,  // 24: barnabas.v1.SubscribeResponse.assigned:type_name -> barnabas.v1.SubscribeAssigned
-	21,  // 25: barnabas.v1.SubscribeResponse.revoked:type_name -> barnabas.v1.SubscribeRevoked
-	22,  // 26: barnabas.v1.SubscribeResponse.lost:type_name -> barnabas.v1.SubscribeLost
-	23,  // 27: barnabas.v1.SubscribeResponse.records:type_name -> barnabas.v1.SubscribeRecords
-	24,  // 28: barnabas.v1.SubscribeResponse.committed:type_name -> barnabas.v1.SubscribeCommitted
-	25,  // 29: barnabas.v1.SubscribeResponse.sought:type_name -> barnabas.v1.SubscribeSought
-	26,  // 30: barnabas.v1.SubscribeResponse.partition_error:type_name -> barnabas.v1.SubscribePartitionError
-	8,   // 31: barnabas.v1.SubscribeAssigned.positions:type_name -> barnabas.v1.SubscribePosition
-	4,   // 32: barnabas.v1.SubscribeRevoked.partitions:type_name -> barnabas.v1.GroupPartition
-	4,   // 33: barnabas.v1.SubscribeLost.partitions:type_name -> barnabas.v1.GroupPartition
-	68,  // 34: barnabas.v1.SubscribeLost.error:type_name -> barnabas.v1.Error
-	69,  // 35: barnabas.v1.SubscribeRecords.records:type_name -> barnabas.v1.ConsumedRecord
-	8,   // 36: barnabas.v1.SubscribeRecords.position:type_name -> barnabas.v1.SubscribePosition
-	37,  // 37: barnabas.v1.SubscribeCommitted.results:type_name -> barnabas.v1.CommittedOffsetResult
-	68,  // 38: barnabas.v1.SubscribeCommitted.error:type_name -> barnabas.v1.Error
-	8,   // 39: barnabas.v1.SubscribeSought.positions:type_name -> barnabas.v1.SubscribePosition
-	4,   // 40: barnabas.v1.SubscribePartitionError.partition:type_name -> barnabas.v1.GroupPartition
-	68,  // 41: barnabas.v1.SubscribePartitionError.error:type_name -> barnabas.v1.Error
-	29,  // 42: barnabas.v1.ConsumerGroupHeartbeatRequest.subscription:type_name -> barnabas.v1.GroupSubscription
-	30,  // 43: barnabas.v1.ConsumerGroupHeartbeatRequest.owned:type_name -> barnabas.v1.OwnedPartitions
-	28,  // 44: barnabas.v1.ConsumerGroupHeartbeatRequest.ready:type_name -> barnabas.v1.ReadyPartitions
-	4,   // 45: barnabas.v1.ReadyPartitions.partitions:type_name -> barnabas.v1.GroupPartition
-	4,   // 46: barnabas.v1.OwnedPartitions.partitions:type_name -> barnabas.v1.GroupPartition
-	32,  // 47: barnabas.v1.ConsumerGroupHeartbeatResponse.assignment:type_name -> barnabas.v1.GroupAssignment
-	68,  // 48: barnabas.v1.ConsumerGroupHeartbeatResponse.error:type_name -> barnabas.v1.Error
-	4,   // 49: barnabas.v1.GroupAssignment.partitions:type_name -> barnabas.v1.GroupPartition
-	35,  // 50: barnabas.v1.CommitOffsetsRequest.offsets:type_name -> barnabas.v1.OffsetToCommit
-	34,  // 51: barnabas.v1.CommitOffsetsRequest.transaction:type_name -> barnabas.v1.OffsetTransaction
-	4,   // 52: barnabas.v1.OffsetToCommit.partition:type_name -> barnabas.v1.GroupPartition
-	37,  // 53: barnabas.v1.CommitOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
-	68,  // 54: barnabas.v1.CommitOffsetsResponse.error:type_name -> barnabas.v1.Error
-	4,   // 55: barnabas.v1.CommittedOffsetResult.partition:type_name -> barnabas.v1.GroupPartition
-	68,  // 56: barnabas.v1.CommittedOffsetResult.error:type_name -> barnabas.v1.Error
-	4,   // 57: barnabas.v1.FetchOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
-	40,  // 58: barnabas.v1.FetchOffsetsResponse.offsets:type_name -> barnabas.v1.FetchedOffset
-	68,  // 59: barnabas.v1.FetchOffsetsResponse.error:type_name -> barnabas.v1.Error
-	4,   // 60: barnabas.v1.FetchedOffset.partition:type_name -> barnabas.v1.GroupPartition
-	68,  // 61: barnabas.v1.FetchedOffset.error:type_name -> barnabas.v1.Error
-	4,   // 62: barnabas.v1.DeleteOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
-	37,  // 63: barnabas.v1.DeleteOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
-	68,  // 64: barnabas.v1.DeleteOffsetsResponse.error:type_name -> barnabas.v1.Error
-	3,   // 65: barnabas.v1.ListGroupsRequest.states:type_name -> barnabas.v1.GroupState
-	45,  // 66: barnabas.v1.ListGroupsResponse.groups:type_name -> barnabas.v1.ListedGroup
-	68,  // 67: barnabas.v1.ListGroupsResponse.errors:type_name -> barnabas.v1.Error
-	3,   // 68: barnabas.v1.ListedGroup.state:type_name -> barnabas.v1.GroupState
-	48,  // 69: barnabas.v1.DescribeGroupsResponse.groups:type_name -> barnabas.v1.DescribedGroup
-	3,   // 70: barnabas.v1.DescribedGroup.state:type_name -> barnabas.v1.GroupState
-	49,  // 71: barnabas.v1.DescribedGroup.members:type_name -> barnabas.v1.DescribedMember
-	68,  // 72: barnabas.v1.DescribedGroup.error:type_name -> barnabas.v1.Error
-	29,  // 73: barnabas.v1.DescribedMember.subscription:type_name -> barnabas.v1.GroupSubscription
-	4,   // 74: barnabas.v1.DescribedMember.assignment:type_name -> barnabas.v1.GroupPartition
-	4,   // 75: barnabas.v1.DescribedMember.target:type_name -> barnabas.v1.GroupPartition
-	52,  // 76: barnabas.v1.DeleteGroupsResponse.results:type_name -> barnabas.v1.DeletedGroup
-	68,  // 77: barnabas.v1.DeletedGroup.error:type_name -> barnabas.v1.Error
-	55,  // 78: barnabas.v1.FindCoordinatorResponse.coordinators:type_name -> barnabas.v1.GroupCoordinator
-	68,  // 79: barnabas.v1.GroupCoordinator.error:type_name -> barnabas.v1.Error
-	57,  // 80: barnabas.v1.JoinGroupRequest.protocols:type_name -> barnabas.v1.GroupProtocol
-	59,  // 81: barnabas.v1.JoinGroupResponse.members:type_name -> barnabas.v1.JoinedMember
-	68,  // 82: barnabas.v1.JoinGroupResponse.error:type_name -> barnabas.v1.Error
-	61,  // 83: barnabas.v1.SyncGroupRequest.assignments:type_name -> barnabas.v1.ClassicAssignment
-	68,  // 84: barnabas.v1.SyncGroupResponse.error:type_name -> barnabas.v1.Error
-	68,  // 85: barnabas.v1.HeartbeatResponse.error:type_name -> barnabas.v1.Error
-	68,  // 86: barnabas.v1.LeaveGroupResponse.error:type_name -> barnabas.v1.Error
-	5,   // 87: barnabas.v1.GroupService.Subscribe:input_type -> barnabas.v1.SubscribeRequest
-	27,  // 88: barnabas.v1.GroupService.ConsumerGroupHeartbeat:input_type -> barnabas.v1.ConsumerGroupHeartbeatRequest
-	33,  // 89: barnabas.v1.GroupService.CommitOffsets:input_type -> barnabas.v1.CommitOffsetsRequest
-	38,  // 90: barnabas.v1.GroupService.FetchOffsets:input_type -> barnabas.v1.FetchOffsetsRequest
-	41,  // 91: barnabas.v1.GroupService.DeleteOffsets:input_type -> barnabas.v1.DeleteOffsetsRequest
-	43,  // 92: barnabas.v1.GroupService.ListGroups:input_type -> barnabas.v1.ListGroupsRequest
-	46,  // 93: barnabas.v1.GroupService.DescribeGroups:input_type -> barnabas.v1.DescribeGroupsRequest
-	50,  // 94: barnabas.v1.GroupService.DeleteGroups:input_type -> barnabas.v1.DeleteGroupsRequest
-	53,  // 95: barnabas.v1.GroupService.FindCoordinator:input_type -> barnabas.v1.FindCoordinatorRequest
-	56,  // 96: barnabas.v1.GroupService.JoinGroup:input_type -> barnabas.v1.JoinGroupRequest
-	60,  // 97: barnabas.v1.GroupService.SyncGroup:input_type -> barnabas.v1.SyncGroupRequest
-	63,  // 98: barnabas.v1.GroupService.Heartbeat:input_type -> barnabas.v1.HeartbeatRequest
-	65,  // 99: barnabas.v1.GroupService.LeaveGroup:input_type -> barnabas.v1.LeaveGroupRequest
-	70,  // 100: barnabas.v1.GroupService.StreamsGroupHeartbeat:input_type -> barnabas.v1.StreamsGroupHeartbeatRequest
-	71,  // 101: barnabas.v1.GroupService.DescribeStreamsGroups:input_type -> barnabas.v1.DescribeStreamsGroupsRequest
-	18,  // 102: barnabas.v1.GroupService.Subscribe:output_type -> barnabas.v1.SubscribeResponse
-	31,  // 103: barnabas.v1.GroupService.ConsumerGroupHeartbeat:output_type -> barnabas.v1.ConsumerGroupHeartbeatResponse
-	36,  // 104: barnabas.v1.GroupService.CommitOffsets:output_type -> barnabas.v1.CommitOffsetsResponse
-	39,  // 105: barnabas.v1.GroupService.FetchOffsets:output_type -> barnabas.v1.FetchOffsetsResponse
-	42,  // 106: barnabas.v1.GroupService.DeleteOffsets:output_type -> barnabas.v1.DeleteOffsetsResponse
-	44,  // 107: barnabas.v1.GroupService.ListGroups:output_type -> barnabas.v1.ListGroupsResponse
-	47,  // 108: barnabas.v1.GroupService.DescribeGroups:output_type -> barnabas.v1.DescribeGroupsResponse
-	51,  // 109: barnabas.v1.GroupService.DeleteGroups:output_type -> barnabas.v1.DeleteGroupsResponse
-	54,  // 110: barnabas.v1.GroupService.FindCoordinator:output_type -> barnabas.v1.FindCoordinatorResponse
-	58,  // 111: barnabas.v1.GroupService.JoinGroup:output_type -> barnabas.v1.JoinGroupResponse
-	62,  // 112: barnabas.v1.GroupService.SyncGroup:output_type -> barnabas.v1.SyncGroupResponse
-	64,  // 113: barnabas.v1.GroupService.Heartbeat:output_type -> barnabas.v1.HeartbeatResponse
-	66,  // 114: barnabas.v1.GroupService.LeaveGroup:output_type -> barnabas.v1.LeaveGroupResponse
-	72,  // 115: barnabas.v1.GroupService.StreamsGroupHeartbeat:output_type -> barnabas.v1.StreamsGroupHeartbeatResponse
-	73,  // 116: barnabas.v1.GroupService.DescribeStreamsGroups:output_type -> barnabas.v1.DescribeStreamsGroupsResponse
-	102, // [102:117] is the sub-list for method output_type
-	87,  // [87:102] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	20,  // 23: barnabas.v1.SubscribeResponse.joined:type_name -> barnabas.v1.SubscribeJoined
+	21,  // 24: barnabas.v1.SubscribeResponse.assigned:type_name -> barnabas.v1.SubscribeAssigned
+	22,  // 25: barnabas.v1.SubscribeResponse.revoked:type_name -> barnabas.v1.SubscribeRevoked
+	23,  // 26: barnabas.v1.SubscribeResponse.lost:type_name -> barnabas.v1.SubscribeLost
+	24,  // 27: barnabas.v1.SubscribeResponse.records:type_name -> barnabas.v1.SubscribeRecords
+	25,  // 28: barnabas.v1.SubscribeResponse.committed:type_name -> barnabas.v1.SubscribeCommitted
+	26,  // 29: barnabas.v1.SubscribeResponse.sought:type_name -> barnabas.v1.SubscribeSought
+	27,  // 30: barnabas.v1.SubscribeResponse.partition_error:type_name -> barnabas.v1.SubscribePartitionError
+	19,  // 31: barnabas.v1.SubscribeResponse.more:type_name -> barnabas.v1.SubscribeResponseList
+	18,  // 32: barnabas.v1.SubscribeResponseList.responses:type_name -> barnabas.v1.SubscribeResponse
+	8,   // 33: barnabas.v1.SubscribeAssigned.positions:type_name -> barnabas.v1.SubscribePosition
+	4,   // 34: barnabas.v1.SubscribeRevoked.partitions:type_name -> barnabas.v1.GroupPartition
+	4,   // 35: barnabas.v1.SubscribeLost.partitions:type_name -> barnabas.v1.GroupPartition
+	69,  // 36: barnabas.v1.SubscribeLost.error:type_name -> barnabas.v1.Error
+	70,  // 37: barnabas.v1.SubscribeRecords.records:type_name -> barnabas.v1.ConsumedRecord
+	8,   // 38: barnabas.v1.SubscribeRecords.position:type_name -> barnabas.v1.SubscribePosition
+	38,  // 39: barnabas.v1.SubscribeCommitted.results:type_name -> barnabas.v1.CommittedOffsetResult
+	69,  // 40: barnabas.v1.SubscribeCommitted.error:type_name -> barnabas.v1.Error
+	8,   // 41: barnabas.v1.SubscribeSought.positions:type_name -> barnabas.v1.SubscribePosition
+	4,   // 42: barnabas.v1.SubscribePartitionError.partition:type_name -> barnabas.v1.GroupPartition
+	69,  // 43: barnabas.v1.SubscribePartitionError.error:type_name -> barnabas.v1.Error
+	30,  // 44: barnabas.v1.ConsumerGroupHeartbeatRequest.subscription:type_name -> barnabas.v1.GroupSubscription
+	31,  // 45: barnabas.v1.ConsumerGroupHeartbeatRequest.owned:type_name -> barnabas.v1.OwnedPartitions
+	29,  // 46: barnabas.v1.ConsumerGroupHeartbeatRequest.ready:type_name -> barnabas.v1.ReadyPartitions
+	4,   // 47: barnabas.v1.ReadyPartitions.partitions:type_name -> barnabas.v1.GroupPartition
+	4,   // 48: barnabas.v1.OwnedPartitions.partitions:type_name -> barnabas.v1.GroupPartition
+	33,  // 49: barnabas.v1.ConsumerGroupHeartbeatResponse.assignment:type_name -> barnabas.v1.GroupAssignment
+	69,  // 50: barnabas.v1.ConsumerGroupHeartbeatResponse.error:type_name -> barnabas.v1.Error
+	4,   // 51: barnabas.v1.GroupAssignment.partitions:type_name -> barnabas.v1.GroupPartition
+	36,  // 52: barnabas.v1.CommitOffsetsRequest.offsets:type_name -> barnabas.v1.OffsetToCommit
+	35,  // 53: barnabas.v1.CommitOffsetsRequest.transaction:type_name -> barnabas.v1.OffsetTransaction
+	4,   // 54: barnabas.v1.OffsetToCommit.partition:type_name -> barnabas.v1.GroupPartition
+	38,  // 55: barnabas.v1.CommitOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
+	69,  // 56: barnabas.v1.CommitOffsetsResponse.error:type_name -> barnabas.v1.Error
+	4,   // 57: barnabas.v1.CommittedOffsetResult.partition:type_name -> barnabas.v1.GroupPartition
+	69,  // 58: barnabas.v1.CommittedOffsetResult.error:type_name -> barnabas.v1.Error
+	4,   // 59: barnabas.v1.FetchOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
+	41,  // 60: barnabas.v1.FetchOffsetsResponse.offsets:type_name -> barnabas.v1.FetchedOffset
+	69,  // 61: barnabas.v1.FetchOffsetsResponse.error:type_name -> barnabas.v1.Error
+	4,   // 62: barnabas.v1.FetchedOffset.partition:type_name -> barnabas.v1.GroupPartition
+	69,  // 63: barnabas.v1.FetchedOffset.error:type_name -> barnabas.v1.Error
+	4,   // 64: barnabas.v1.DeleteOffsetsRequest.partitions:type_name -> barnabas.v1.GroupPartition
+	38,  // 65: barnabas.v1.DeleteOffsetsResponse.results:type_name -> barnabas.v1.CommittedOffsetResult
+	69,  // 66: barnabas.v1.DeleteOffsetsResponse.error:type_name -> barnabas.v1.Error
+	3,   // 67: barnabas.v1.ListGroupsRequest.states:type_name -> barnabas.v1.GroupState
+	46,  // 68: barnabas.v1.ListGroupsResponse.groups:type_name -> barnabas.v1.ListedGroup
+	69,  // 69: barnabas.v1.ListGroupsResponse.errors:type_name -> barnabas.v1.Error
+	3,   // 70: barnabas.v1.ListedGroup.state:type_name -> barnabas.v1.GroupState
+	49,  // 71: barnabas.v1.DescribeGroupsResponse.groups:type_name -> barnabas.v1.DescribedGroup
+	3,   // 72: barnabas.v1.DescribedGroup.state:type_name -> barnabas.v1.GroupState
+	50,  // 73: barnabas.v1.DescribedGroup.members:type_name -> barnabas.v1.DescribedMember
+	69,  // 74: barnabas.v1.DescribedGroup.error:type_name -> barnabas.v1.Error
+	30,  // 75: barnabas.v1.DescribedMember.subscription:type_name -> barnabas.v1.GroupSubscription
+	4,   // 76: barnabas.v1.DescribedMember.assignment:type_name -> barnabas.v1.GroupPartition
+	4,   // 77: barnabas.v1.DescribedMember.target:type_name -> barnabas.v1.GroupPartition
+	53,  // 78: barnabas.v1.DeleteGroupsResponse.results:type_name -> barnabas.v1.DeletedGroup
+	69,  // 79: barnabas.v1.DeletedGroup.error:type_name -> barnabas.v1.Error
+	56,  // 80: barnabas.v1.FindCoordinatorResponse.coordinators:type_name -> barnabas.v1.GroupCoordinator
+	69,  // 81: barnabas.v1.GroupCoordinator.error:type_name -> barnabas.v1.Error
+	58,  // 82: barnabas.v1.JoinGroupRequest.protocols:type_name -> barnabas.v1.GroupProtocol
+	60,  // 83: barnabas.v1.JoinGroupResponse.members:type_name -> barnabas.v1.JoinedMember
+	69,  // 84: barnabas.v1.JoinGroupResponse.error:type_name -> barnabas.v1.Error
+	62,  // 85: barnabas.v1.SyncGroupRequest.assignments:type_name -> barnabas.v1.ClassicAssignment
+	69,  // 86: barnabas.v1.SyncGroupResponse.error:type_name -> barnabas.v1.Error
+	69,  // 87: barnabas.v1.HeartbeatResponse.error:type_name -> barnabas.v1.Error
+	69,  // 88: barnabas.v1.LeaveGroupResponse.error:type_name -> barnabas.v1.Error
+	5,   // 89: barnabas.v1.GroupService.Subscribe:input_type -> barnabas.v1.SubscribeRequest
+	28,  // 90: barnabas.v1.GroupService.ConsumerGroupHeartbeat:input_type -> barnabas.v1.ConsumerGroupHeartbeatRequest
+	34,  // 91: barnabas.v1.GroupService.CommitOffsets:input_type -> barnabas.v1.CommitOffsetsRequest
+	39,  // 92: barnabas.v1.GroupService.FetchOffsets:input_type -> barnabas.v1.FetchOffsetsRequest
+	42,  // 93: barnabas.v1.GroupService.DeleteOffsets:input_type -> barnabas.v1.DeleteOffsetsRequest
+	44,  // 94: barnabas.v1.GroupService.ListGroups:input_type -> barnabas.v1.ListGroupsRequest
+	47,  // 95: barnabas.v1.GroupService.DescribeGroups:input_type -> barnabas.v1.DescribeGroupsRequest
+	51,  // 96: barnabas.v1.GroupService.DeleteGroups:input_type -> barnabas.v1.DeleteGroupsRequest
+	54,  // 97: barnabas.v1.GroupService.FindCoordinator:input_type -> barnabas.v1.FindCoordinatorRequest
+	57,  // 98: barnabas.v1.GroupService.JoinGroup:input_type -> barnabas.v1.JoinGroupRequest
+	61,  // 99: barnabas.v1.GroupService.SyncGroup:input_type -> barnabas.v1.SyncGroupRequest
+	64,  // 100: barnabas.v1.GroupService.Heartbeat:input_type -> barnabas.v1.HeartbeatRequest
+	66,  // 101: barnabas.v1.GroupService.LeaveGroup:input_type -> barnabas.v1.LeaveGroupRequest
+	71,  // 102: barnabas.v1.GroupService.StreamsGroupHeartbeat:input_type -> barnabas.v1.StreamsGroupHeartbeatRequest
+	72,  // 103: barnabas.v1.GroupService.DescribeStreamsGroups:input_type -> barnabas.v1.DescribeStreamsGroupsRequest
+	18,  // 104: barnabas.v1.GroupService.Subscribe:output_type -> barnabas.v1.SubscribeResponse
+	32,  // 105: barnabas.v1.GroupService.ConsumerGroupHeartbeat:output_type -> barnabas.v1.ConsumerGroupHeartbeatResponse
+	37,  // 106: barnabas.v1.GroupService.CommitOffsets:output_type -> barnabas.v1.CommitOffsetsResponse
+	40,  // 107: barnabas.v1.GroupService.FetchOffsets:output_type -> barnabas.v1.FetchOffsetsResponse
+	43,  // 108: barnabas.v1.GroupService.DeleteOffsets:output_type -> barnabas.v1.DeleteOffsetsResponse
+	45,  // 109: barnabas.v1.GroupService.ListGroups:output_type -> barnabas.v1.ListGroupsResponse
+	48,  // 110: barnabas.v1.GroupService.DescribeGroups:output_type -> barnabas.v1.DescribeGroupsResponse
+	52,  // 111: barnabas.v1.GroupService.DeleteGroups:output_type -> barnabas.v1.DeleteGroupsResponse
+	55,  // 112: barnabas.v1.GroupService.FindCoordinator:output_type -> barnabas.v1.FindCoordinatorResponse
+	59,  // 113: barnabas.v1.GroupService.JoinGroup:output_type -> barnabas.v1.JoinGroupResponse
+	63,  // 114: barnabas.v1.GroupService.SyncGroup:output_type -> barnabas.v1.SyncGroupResponse
+	65,  // 115: barnabas.v1.GroupService.Heartbeat:output_type -> barnabas.v1.HeartbeatResponse
+	67,  // 116: barnabas.v1.GroupService.LeaveGroup:output_type -> barnabas.v1.LeaveGroupResponse
+	73,  // 117: barnabas.v1.GroupService.StreamsGroupHeartbeat:output_type -> barnabas.v1.StreamsGroupHeartbeatResponse
+	74,  // 118: barnabas.v1.GroupService.DescribeStreamsGroups:output_type -> barnabas.v1.DescribeStreamsGroupsResponse
+	104, // [104:119] is the sub-list for method output_type
+	89,  // [89:104] is the sub-list for method input_type
+	89,  // [89:89] is the sub-list for extension type_name
+	89,  // [89:89] is the sub-list for extension extendee
+	0,   // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_group_service_proto_init() }
@@ -5706,21 +5782,21 @@ func file_barnabas_v1_group_service_proto_init() {
 		(*SubscribeResponse_Sought)(nil),
 		(*SubscribeResponse_PartitionError)(nil),
 	}
-	file_barnabas_v1_group_service_proto_msgTypes[22].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[23].OneofWrappers = []any{}
-	file_barnabas_v1_group_service_proto_msgTypes[29].OneofWrappers = []any{}
-	file_barnabas_v1_group_service_proto_msgTypes[31].OneofWrappers = []any{}
-	file_barnabas_v1_group_service_proto_msgTypes[34].OneofWrappers = []any{}
-	file_barnabas_v1_group_service_proto_msgTypes[36].OneofWrappers = []any{}
-	file_barnabas_v1_group_service_proto_msgTypes[41].OneofWrappers = []any{}
-	file_barnabas_v1_group_service_proto_msgTypes[52].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[24].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[30].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[32].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[35].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[37].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[42].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_group_service_proto_rawDesc), len(file_barnabas_v1_group_service_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   63,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -7,7 +7,8 @@
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Random } from '@barnabas/common';
 import { InvariantError, TurnBuffer } from '@barnabas/common';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
 import { topicIdOf } from './core/index.js';
 import type { ShareMember } from './core/index.js';

@@ -173,7 +173,14 @@ export interface SubscribeStart {
     | string
     | undefined;
   /** With `member_id`: 1 for the first stream, and one more for each further attempt. Absent or 0 means 1. */
-  incarnation?: number | undefined;
+  incarnation?:
+    | number
+    | undefined;
+  /**
+   * The client reads `more` of SubscribeResponse, so the node may send the records of many partitions in one message.
+   * Recommended with many partitions.
+   */
+  acceptsMore?: boolean | undefined;
 }
 
 /** Takes up a membership whose stream broke. */
@@ -316,10 +323,23 @@ export interface SubscribeResponse {
     | number
     | undefined;
   /**
+   * Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
+   * has set `accepts_more`.
+   */
+  more?:
+    | SubscribeResponseList
+    | undefined;
+  /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
    * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
    */
   heartbeat?: boolean | undefined;
+}
+
+/** Responses that share one message of a Subscribe stream. */
+export interface SubscribeResponseList {
+  /** In order. None of them sets `more`. */
+  responses: SubscribeResponse[];
 }
 
 /** What a resumption needs. */
@@ -1291,6 +1311,7 @@ function createBaseSubscribeStart(): SubscribeStart {
     resume: undefined,
     memberId: undefined,
     incarnation: undefined,
+    acceptsMore: undefined,
   };
 }
 
@@ -1346,6 +1367,9 @@ export const SubscribeStart = {
     }
     if (message.incarnation !== undefined) {
       writer.uint32(136).int32(message.incarnation);
+    }
+    if (message.acceptsMore !== undefined) {
+      writer.uint32(144).bool(message.acceptsMore);
     }
     return writer;
   },
@@ -1476,6 +1500,13 @@ export const SubscribeStart = {
 
           message.incarnation = reader.int32();
           continue;
+        case 18:
+          if (tag !== 144) {
+            break;
+          }
+
+          message.acceptsMore = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1511,6 +1542,7 @@ export const SubscribeStart = {
       : undefined;
     message.memberId = object.memberId ?? undefined;
     message.incarnation = object.incarnation ?? undefined;
+    message.acceptsMore = object.acceptsMore ?? undefined;
     return message;
   },
 };
@@ -2132,7 +2164,7 @@ export const SubscribeRebalance = {
 };
 
 function createBaseSubscribeResponse(): SubscribeResponse {
-  return { response: undefined, throttleTimeMs: undefined, heartbeat: undefined };
+  return { response: undefined, throttleTimeMs: undefined, more: undefined, heartbeat: undefined };
 }
 
 export const SubscribeResponse = {
@@ -2165,6 +2197,9 @@ export const SubscribeResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(72).int32(message.throttleTimeMs);
+    }
+    if (message.more !== undefined) {
+      SubscribeResponseList.encode(message.more, writer.uint32(82).fork()).ldelim();
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -2245,6 +2280,13 @@ export const SubscribeResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.more = SubscribeResponseList.decode(reader, reader.uint32());
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -2318,7 +2360,55 @@ export const SubscribeResponse = {
       };
     }
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.more = (object.more !== undefined && object.more !== null)
+      ? SubscribeResponseList.fromPartial(object.more)
+      : undefined;
     message.heartbeat = object.heartbeat ?? undefined;
+    return message;
+  },
+};
+
+function createBaseSubscribeResponseList(): SubscribeResponseList {
+  return { responses: [] };
+}
+
+export const SubscribeResponseList = {
+  encode(message: SubscribeResponseList, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.responses) {
+      SubscribeResponse.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SubscribeResponseList {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSubscribeResponseList();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.responses.push(SubscribeResponse.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SubscribeResponseList>): SubscribeResponseList {
+    return SubscribeResponseList.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SubscribeResponseList>): SubscribeResponseList {
+    const message = createBaseSubscribeResponseList();
+    message.responses = object.responses?.map((e) => SubscribeResponse.fromPartial(e)) || [];
     return message;
   },
 };
