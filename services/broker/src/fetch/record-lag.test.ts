@@ -19,7 +19,7 @@ function logOf(kinds: readonly Kind[], logStartOffset = 0) {
     const nextOffset = Math.min(maxOffset, offset + maxBytes / 1_024);
     return { batches: kinds.slice(offset, nextOffset).map((kind, at) => batchOf(kind, offset + at)), nextOffset };
   });
-  const log = { read, logStartOffset, latestEpoch: 0, tier: undefined };
+  const log = { read, logStartOffset, latestEpoch: 0 };
   return { read, lagFrom: (offset: number) => recordLag(log, offset, kinds.length, kinds.length) };
 }
 
