@@ -82,8 +82,11 @@ async function verify(admin: Admin, asked: Asked, { since, timeoutMs }: VerifyFl
       const endOffset = end?.offset ?? 0;
       // No record is that young.
       range = { fromOffset: start === undefined || start.offset < 0 ? endOffset : start.offset, endOffset };
-      const replicas = await verifyPartition({ ...asked, ...range }, (brokerId, offset) =>
-        admin.readReplica({ ...place, topicId, brokerId, offset }, { idleMs: timeoutMs }),
+      const latestOffset = async (): Promise<number> =>
+        (await admin.listOffsets(questions.slice(1), { timeoutMs }))[0]?.offset ?? 0;
+      const replicas = await verifyPartition(
+        { ...asked, ...range, latestOffset, isLastAttempt: attempt === ATTEMPTS },
+        (brokerId, offset) => admin.readReplica({ ...place, topicId, brokerId, offset }, { idleMs: timeoutMs }),
       );
       return { ...place, leader, ...range, replicas };
     } catch (error) {
@@ -108,7 +111,7 @@ async function compactedTopics(
     return (topic) => names.has(topic);
   } catch (error) {
     if (!hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) throw error;
-    context.note('cleanup.policy may not be seen: batches that only one replica has are taken for compacted ones');
+    context.note('cleanup.policy may not be seen: all topics are compared as if they were compacted');
     return () => true;
   }
 }

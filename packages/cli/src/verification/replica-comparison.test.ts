@@ -1,5 +1,7 @@
-import { BatchBuilder, patchBatch } from '@barnabas/protocol';
+import type { ReplicaBatches } from '@barnabas/client';
+import { BatchBuilder, buildTransactionMarker, fillerBatch, patchBatch, readBatchHeader } from '@barnabas/protocol';
 import { ReplicaComparison } from './replica-comparison.js';
+import { verifyPartition } from './verify-partition.js';
 
 interface Made {
   readonly at: number;
@@ -70,9 +72,74 @@ test('nothing is judged before both sides have been read past it, in whatever pi
   expect(comparison.differences).toHaveLength(1);
 });
 
-test('replicas of compacted topics may lack records, and share the rest', () => {
-  const cleaned = batch({ at: 0, keys: 'a' });
-  expect(compare([A, B], [cleaned, B], 4, true)).toEqual([]);
-  expect(compare([cleaned, B], [A, B], 4, true)).toEqual([]);
-  expect(compare([A, B], [cleaned, batch({ at: 2, keys: 'cx' })], 4, true)).toEqual(['3-3 their contents differ']);
+test('empty batches are not compared, but they do not stand in for records', () => {
+  const empty = (baseOffset: number, lastOffset: number) =>
+    fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 });
+  expect(compare([empty(0, 3), C], [empty(0, 1), empty(2, 3), C], 6)).toEqual([]);
+  expect(compare([A, B], [A, empty(2, 3)], 4)).toEqual(['2-3 the replica has no such batch']);
+});
+
+describe('replicas of a compacted topic', () => {
+  /** One record for each word: `k` is a value, `k-` a tombstone, `k?` a value in a transaction, `.` is missing. */
+  function log(text: string): Buffer[] {
+    return text.split(' ').flatMap((word, index) => {
+      if (word === '.') return [];
+      const producer = { producerId: 5, producerEpoch: 0 };
+      const builder = new BatchBuilder({ maxBytes: 1000 });
+      const value = word.endsWith('-') ? null : Buffer.from('v');
+      builder.tryAppend({ key: Buffer.from(word.charAt(0)), value, headers: [], timestamp: 5 });
+      const bytes =
+        word === 'abort' || word === 'commit'
+          ? buildTransactionMarker({ outcome: word, ...producer, coordinatorEpoch: 0, timestamp: 5 })
+          : builder.build({ ...producer, baseSequence: 0, isTransactional: word.endsWith('?') });
+      patchBatch(bytes, 0, { baseOffset: index, partitionLeaderEpoch: 0 });
+      return [bytes];
+    });
+  }
+  const places = (leader: string, replica: string) =>
+    compare(log(leader), log(replica), 9, true).map((text) => text.split(' ').slice(0, 4).join(' '));
+
+  test.each([
+    ['a superseded value', '. b a', 'a b a'],
+    ['values that each has removed at another time', '. a a', 'a . a'],
+    ['an expired tombstone', '. . b', 'a a- b'],
+    ['an aborted transaction', 'a . abort', 'a a? abort'],
+  ])('may differ in %s', (_, one, other) => {
+    expect([places(one, other), places(other, one)]).toEqual([[], []]);
+  });
+
+  test.each([
+    ['a tombstone that expired while the replica was away', '. . b', 'a . b', '0-0 only the replica'],
+    ['a tombstone that only the leader has', '. a- b', 'a . b', '0-0 only the replica'],
+    ['lost values', 'a b c', '. . c', '0-1 only the leader'],
+    ['an older value', 'a a', 'a .', '1-1 only the leader'],
+    ['a committed value', 'a? commit b? abort', '. commit . abort', '0-0 only the leader'],
+    ['a missing marker', 'a? commit', 'a? .', '1-1 the replica has'],
+  ])('differ in %s', (_, leader, replica, difference) => {
+    expect(places(leader, replica)).toEqual([difference]);
+  });
+
+  test('differ in a record that both have', () => {
+    expect(compare([A, B], [A, batch({ at: 2, keys: 'cx' })], 4, true)).toEqual(['3-3 their contents differ']);
+  });
+
+  test('may differ in a value that is superseded during the comparison', async () => {
+    const logs = [log('. b a'), log('a b')];
+    async function* read(brokerId: number, offset: number) {
+      const batches = (logs[brokerId] ?? []).filter((one) => readBatchHeader(one).baseOffset >= offset);
+      for (const one of batches)
+        yield { batches: one, nextOffset: readBatchHeader(one).lastOffset + 1 } as ReplicaBatches;
+    }
+    const partition = {
+      leader: 0,
+      replicas: [0, 1],
+      fromOffset: 0,
+      endOffset: 2,
+      isCompacted: true,
+      isLastAttempt: false,
+    };
+    const verify = (latest: number) => verifyPartition({ ...partition, latestOffset: async () => latest }, read);
+    expect(await verify(3)).toMatchObject([{ differences: [] }]);
+    expect(await verify(2)).toMatchObject([{ differences: [{ fromOffset: 0 }] }]);
+  });
 });

@@ -1,15 +1,14 @@
 /**
- * Compares what two replicas have of one partition, in any pieces and without keeping either: batches by offsets, leader
- * epoch and checksum. Replicas of compacted topics drop records at times of their own, so there the records that both
- * have are compared. Does no I/O.
+ * Compares two replicas of one partition as they are read, without keeping either: batches by offsets, leader epoch and
+ * checksum. Replicas of a compacted topic are compacted independently, so they must agree on the records that both have
+ * and on the latest value of every key (unmatched-keys.ts). Does no I/O.
  *
- * Invariant: an entry is judged once both sides have been read past its offset, and is forgotten then.
+ * Invariant: an entry is checked once both sides have been read past its offset, and is then forgotten.
  */
 import { crc32c, iterateRecords, splitBatches, validateBatch } from '@barnabas/protocol';
 import type { BatchSlice, StoredRecord } from '@barnabas/protocol';
-
-/** Which replica a batch is from: the one that is compared, or the leader, which it is compared with. */
-export type Side = 'leader' | 'replica';
+import { UnmatchedKeys, keyEventOf } from './unmatched-keys.js';
+import type { KeyEvent, Side } from './unmatched-keys.js';
 
 /** A range of offsets in which the replicas differ. */
 export interface Difference {
@@ -28,6 +27,7 @@ interface Entry {
   readonly digest: string;
   /** What is wrong with it whatever the other side has. */
   readonly fault?: string;
+  readonly event?: KeyEvent | undefined;
 }
 
 interface Progress {
@@ -39,9 +39,10 @@ interface Progress {
 export class ReplicaComparison {
   readonly #sides: Readonly<Record<Side, Progress>>;
   readonly #differences: Difference[] = [];
+  readonly #unmatched = new UnmatchedKeys();
 
   constructor(
-    fromOffset: number,
+    private readonly fromOffset: number,
     private readonly isCompacted: boolean,
   ) {
     this.#sides = {
@@ -52,7 +53,29 @@ export class ReplicaComparison {
 
   /** In order of offsets; neighbours with the same reason are one. */
   get differences(): readonly Difference[] {
-    return this.#differences;
+    const ofKeys = this.#unmatched.records.map(({ offset, side }) => {
+      const other = side === 'leader' ? 'replica' : 'leader';
+      const why = `only the ${side} has this value of its key: the ${other} lost it, or the ${side} missed a tombstone`;
+      return { fromOffset: offset, toOffset: offset, why };
+    });
+    const all: Difference[] = [];
+    for (const one of [...this.#differences, ...ofKeys].sort((a, b) => a.fromOffset - b.fromOffset)) append(all, one);
+    return all;
+  }
+
+  /** Records that are written later may still explain these differences: see `addLater`. */
+  get hasUnmatchedKeys(): boolean {
+    return this.#unmatched.records.length > 0;
+  }
+
+  /** Takes committed batches beyond the compared range. One side may already have been compacted with their keys. */
+  addLater(batches: Buffer): void {
+    for (const { header, bytes } of splitBatches(batches)) {
+      for (const record of iterateRecords(bytes)) {
+        const event = keyEventOf(header, record);
+        if (event !== undefined) this.#unmatched.add(event, record.offset, undefined);
+      }
+    }
   }
 
   /** The next batches of one side, and the offset behind them. */
@@ -70,9 +93,20 @@ export class ReplicaComparison {
       const { crc } = validateBatch(bytes);
       if (this.isCompacted) {
         for (const record of iterateRecords(bytes)) {
-          entries.push({ offset: record.offset, lastOffset: record.offset, epoch, digest: digestOf(record) });
+          const { offset } = record;
+          if (offset < this.fromOffset) continue;
+          entries.push({
+            offset,
+            lastOffset: offset,
+            epoch,
+            digest: digestOf(record),
+            event: keyEventOf(header, record),
+          });
         }
-      } else entries.push({ offset: baseOffset, lastOffset, epoch, digest: `${lastOffset}/${crc}` });
+        // Replicas group removed records into empty batches differently.
+      } else if (header.recordCount > 0) {
+        entries.push({ offset: baseOffset, lastOffset, epoch, digest: `${lastOffset}/${crc}` });
+      }
     } catch {
       const fault = `the ${side}'s batch fails its checksum`;
       entries.push({ offset: baseOffset, lastOffset, epoch, digest: '', fault });
@@ -102,25 +136,32 @@ export class ReplicaComparison {
     const fromOffset = (mine ?? other)?.offset ?? 0;
     const toOffset = Math.max(mine?.lastOffset ?? 0, other?.lastOffset ?? 0);
     const why = mine?.fault ?? other?.fault ?? this.#difference(mine, other);
-    if (why !== undefined) this.#differ(fromOffset, toOffset, why);
+    if (why !== undefined) append(this.#differences, { fromOffset, toOffset, why });
+    const event = (mine ?? other)?.event;
+    const onlyAt = mine === undefined ? 'replica' : other === undefined ? 'leader' : undefined;
+    if (event !== undefined) this.#unmatched.add(event, fromOffset, onlyAt);
   }
 
   #difference(mine: Entry | undefined, other: Entry | undefined): string | undefined {
-    if (mine === undefined) return this.isCompacted ? undefined : 'the leader has no such batch';
-    if (other === undefined) return this.isCompacted ? undefined : 'the replica has no such batch';
+    const kind = (mine ?? other)?.event?.kind;
+    // Compaction never removes a transaction marker.
+    const mayBeMissing = this.isCompacted && kind !== 'commit' && kind !== 'abort';
+    if (mine === undefined) return mayBeMissing ? undefined : 'the leader has no such batch';
+    if (other === undefined) return mayBeMissing ? undefined : 'the replica has no such batch';
     if (mine.digest !== other.digest) return 'their contents differ';
     if (mine.epoch !== other.epoch) return `leader epoch ${other.epoch} instead of ${mine.epoch}`;
     return undefined;
   }
+}
 
-  #differ(fromOffset: number, toOffset: number, why: string): void {
-    const last = this.#differences.at(-1);
-    // What lies within a range that is known to differ adds nothing.
-    if (last !== undefined && fromOffset >= last.fromOffset && toOffset <= last.toOffset) return;
-    if (last?.why === why && fromOffset === last.toOffset + 1) {
-      this.#differences[this.#differences.length - 1] = { ...last, toOffset };
-    } else this.#differences.push({ fromOffset, toOffset, why });
-  }
+function append(differences: Difference[], next: Difference): void {
+  const { fromOffset, toOffset, why } = next;
+  const last = differences.at(-1);
+  // A difference within a range that is known to differ adds nothing.
+  if (last !== undefined && fromOffset >= last.fromOffset && toOffset <= last.toOffset) return;
+  if (last?.why === why && fromOffset === last.toOffset + 1)
+    differences[differences.length - 1] = { ...last, toOffset };
+  else differences.push(next);
 }
 
 function digestOf({ timestamp, key, value, headers }: StoredRecord): string {

@@ -15,6 +15,10 @@ export interface PartitionToVerify {
   /** The high watermark when the comparison began. */
   readonly endOffset: number;
   readonly isCompacted: boolean;
+  /** Returns the high watermark now. */
+  readonly latestOffset: () => Promise<number>;
+  /** A follower whose log starts after `fromOffset` is reported, and not taken for a race with retention. */
+  readonly isLastAttempt: boolean;
 }
 
 /** How one follower compares with its leader. */
@@ -64,6 +68,19 @@ export async function verifyPartition(
   } finally {
     await Promise.all(sources.map((source) => source.close()));
   }
+  const doubtful = followers.map(({ comparison }) => comparison).filter(({ hasUnmatchedKeys }) => hasUnmatchedKeys);
+  if (doubtful.length > 0) {
+    // From where the shortest comparison ended: a replica may be compacted with records that it did not send in time.
+    const from = Math.min(
+      endOffset,
+      ...followers.filter(({ comparison }) => doubtful.includes(comparison)).map(({ source }) => source.nextOffset),
+    );
+    await readLaterRecords(
+      { ...partition, fromOffset: from, endOffset: await partition.latestOffset() },
+      doubtful,
+      read,
+    );
+  }
   return followers.map(({ source: { brokerId, nextOffset, error }, comparison }) => ({
     brokerId,
     comparedTo: Math.min(nextOffset, endOffset),
@@ -71,6 +88,18 @@ export async function verifyPartition(
     differences: comparison.differences,
     ...(error === undefined ? {} : { error }),
   }));
+}
+
+async function readLaterRecords(
+  { leader, fromOffset, endOffset }: PartitionToVerify,
+  comparisons: readonly ReplicaComparison[],
+  read: ReadReplica,
+): Promise<void> {
+  if (fromOffset >= endOffset) return;
+  for await (const { batches, nextOffset } of read(leader, fromOffset)) {
+    for (const comparison of comparisons) comparison.addLater(batches);
+    if (nextOffset >= endOffset) return;
+  }
 }
 
 /** One replica that is being read. */
@@ -103,7 +132,7 @@ class Source {
       this.isOver = value.nextOffset >= this.partition.endOffset;
       return value;
     } catch (error) {
-      if (hasCode(error, 'OFFSET_OUT_OF_RANGE')) throw error;
+      if (hasCode(error, 'OFFSET_OUT_OF_RANGE') && !this.partition.isLastAttempt) throw error;
       this.isOver = true;
       // It follows, and has not come to where the comparison begins.
       if (!hasCode(error, 'OFFSET_NOT_AVAILABLE')) this.error = error as Error;

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { makeDirectory } from '../make-directory.js';
 import { ObjectStoreError } from './types.js';
 import type { ObjectStore, StoredObject } from './types.js';
 
@@ -16,7 +17,7 @@ export class FolderObjects implements ObjectStore {
     const parent = path.dirname(file);
     const unfinished = path.join(parent, `${UNFINISHED}${randomUUID()}`);
     try {
-      await fs.mkdir(parent, { recursive: true });
+      await makeDirectory(parent);
       await fs.writeFile(unfinished, body, { flush: true });
       await fs.rename(unfinished, file);
       const directory = await fs.open(parent, 'r');
@@ -62,7 +63,10 @@ export class FolderObjects implements ObjectStore {
         const name = `${folder}${entry.name}`;
         if (entry.isDirectory()) await visit(`${name}/`);
         else if (name.startsWith(prefix) && !entry.name.startsWith('.')) {
-          const stat = await fs.stat(path.join(this.folder, name)).catch(() => undefined);
+          const stat = await fs.stat(path.join(this.folder, name)).catch((error: unknown) => {
+            if (isMissing(error)) return undefined;
+            throw failed(error);
+          });
           if (stat !== undefined) found.push({ name, sizeInBytes: stat.size });
         }
       }

@@ -73,7 +73,10 @@ function answerToProto(position: FollowPosition): NonNullable<internal.FollowPos
       return { $case: 'agreed', agreed: {} };
     case 'diverging':
       return { $case: 'diverging', diverging: { epoch: position.epoch, endOffset: position.endOffset } };
-    case 'restart':
-      return { $case: 'restart', restart: { offset: position.offset, ...position.source } };
+    case 'restart': {
+      const { compactedTo, remotePart: part } = position.source ?? {};
+      const remotePart = part && Buffer.from(part.buffer, part.byteOffset, part.byteLength);
+      return { $case: 'restart', restart: { offset: position.offset, compactedTo, remotePart } };
+    }
   }
 }
