@@ -26,6 +26,17 @@ export interface DirectorySet {
   readonly members: readonly string[];
 }
 
+/** What a broker stores every few seconds to recognize older copies: see disk-identity.ts. */
+export interface DiskMark {
+  readonly generation: number;
+  readonly metadata: {
+    readonly metadataOffset: number;
+    readonly brokerEpoch: number;
+    readonly highestLeaderEpoch: number;
+    readonly nextProducerId: number;
+  };
+}
+
 /** A log that comes from another directory of the broker. */
 export interface Arrival {
   readonly topicId: string;
@@ -40,6 +51,7 @@ const OWNER_KEY = Buffer.from('owner');
 const CLEAN_SHUTDOWN_KEY = Buffer.from('clean-shutdown');
 const DIRECTORY_ID_KEY = Buffer.from('directory-id');
 const DIRECTORY_SET_KEY = Buffer.from('directory-set');
+const MARK_KEY = Buffer.from('mark');
 /** Keys that begin with `arrival/`. */
 const ARRIVALS = { gte: Buffer.from('arrival/'), lt: Buffer.from('arrival0') };
 const WHOLE = 'whole';
@@ -68,6 +80,7 @@ export class Checkpoints {
     readonly directoryId: string | undefined,
     /** The directory belonged to no broker before. */
     readonly isNew: boolean,
+    readonly markAtOpen: DiskMark | undefined,
   ) {}
 
   /** Locks the directory. Throws INCONSISTENT_CLUSTER_ID when it belongs to another cluster or node. */
@@ -90,7 +103,8 @@ export class Checkpoints {
     try {
       const isNew = await checkOwner(store, directory, owner);
       const directoryId = await directoryIdOf(store, owner);
-      return new Checkpoints(store, open, directory, await takeCleanShutdown(store), directoryId, isNew);
+      const mark = decodeMark(await store.get(MARK_KEY));
+      return new Checkpoints(store, open, directory, await takeCleanShutdown(store), directoryId, isNew, mark);
     } catch (error) {
       await store.close();
       throw error;
@@ -158,6 +172,21 @@ export class Checkpoints {
     const value = Buffer.from(JSON.stringify(set));
     if ((await this.#get(DIRECTORY_SET_KEY))?.equals(value) === true) return;
     await this.#write([{ type: 'put', key: DIRECTORY_SET_KEY, value }], { sync: true });
+  }
+
+  /** Synced. The id that the controller knows is that of the set, or the directory's own if it never was in one. */
+  async replaceId(id: string): Promise<void> {
+    const set = await this.readSet();
+    if (set !== undefined) await this.writeSet({ ...set, id });
+    else await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
+  }
+
+  /** Synced: the controller is told the generation afterwards. */
+  async writeMark(mark: DiskMark): Promise<void> {
+    const text = Buffer.from(JSON.stringify(mark));
+    const crc = Buffer.alloc(4);
+    crc.writeUInt32BE(crc32c(text));
+    await this.#write([{ type: 'put', key: MARK_KEY, value: Buffer.concat([crc, text]) }], { sync: true });
   }
 
   /** Logs whose copy from another directory was begun here, and whether it is whole. */
@@ -283,6 +312,12 @@ async function takeCleanShutdown(store: KeyValueStore): Promise<number> {
   } catch {
     return -1;
   }
+}
+
+/** A damaged mark counts as none, and so the directory as an older copy. */
+function decodeMark(value: Buffer | undefined): DiskMark | undefined {
+  if (value === undefined || value.length < 4 || value.readUInt32BE() !== crc32c(value.subarray(4))) return undefined;
+  return JSON.parse(value.subarray(4).toString()) as DiskMark;
 }
 
 function keyFor(topicId: string, partition: number): string {

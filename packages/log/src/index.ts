@@ -1,4 +1,5 @@
 export { CHECKPOINTS } from './checkpoints.js';
+export type { DiskIdentity } from './disk-identity.js';
 export { dumpLog, partitionOfDirectory } from './dump-log.js';
 export type { DumpedEntry, DumpOptions } from './dump-log.js';
 export { BYTES_PER_KEY, KeyMap } from './compaction/key-map.js';

@@ -7,8 +7,10 @@
  * nothing for granted that this broker had.
  */
 import { BarnabasError } from '@barnabas/protocol';
+import { levelStoreFactory } from '@barnabas/store';
 import type { DiskSpace } from '@barnabas/store';
 import type { Checkpoints, DirectorySet } from './checkpoints.js';
+import { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import { DEFAULT_LOG_LIMITS } from './log-limits.js';
 import { LogMoves } from './log-moves.js';
@@ -29,13 +31,18 @@ import type {
   TopicPartition,
 } from './types.js';
 
+/** Four of LevelDB, and up to five descriptors of value files. */
+const FILES_PER_DATABASE = 9;
+/** The rest is left to connections. */
+const OPEN_FILES_SHARE = 0.6;
+
 type Of = Pick<TopicPartition, 'topicId' | 'partition'>;
 
 /** Opens the logs of a broker in `directory` and `moreDirectories`. Throws as openLogManager does. */
 export async function openLogDisks(options: LogManagerOptions): Promise<LogManager> {
   const { directory, moreDirectories = [], newDirectoryId } = options;
   const directories = [directory, ...moreDirectories];
-  const limits = shareOf({ ...DEFAULT_LOG_LIMITS, ...options.limits }, directories.length);
+  const limits = shareOf(withinOpenFiles({ ...DEFAULT_LOG_LIMITS, ...options.limits }, options), directories.length);
   const opened: StoredLogManager[] = [];
   try {
     for (const [index, each] of directories.entries()) {
@@ -59,6 +66,7 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
 
 class LogDisks implements LogManager {
   readonly directory: string;
+  readonly identity: DiskIdentity;
   /** Logs that are being deleted and have not been opened again since. */
   readonly #leaving = new Set<string>();
   readonly #moves: LogMoves;
@@ -77,6 +85,7 @@ class LogDisks implements LogManager {
     private readonly options: Pick<LogManagerOptions, 'logger' | 'isCordoned'>,
   ) {
     this.directory = disks.map(({ directory }) => directory).join(',');
+    this.identity = new DiskIdentity(disks.map(({ checkpoints }) => checkpoints));
     for (const home of homes.values()) this.#count(home, 1);
     this.#moves = new LogMoves({
       logger: options.logger,
@@ -243,6 +252,19 @@ function cleanShutdownEpochOf(disks: readonly Checkpoints[]): number {
   const epochs = new Set(disks.filter(({ isNew }) => !isNew).map(({ cleanShutdownEpoch }) => cleanShutdownEpoch));
   const [epoch = -1] = epochs;
   return epochs.size === 1 ? epoch : -1;
+}
+
+/** Lowers the number of open databases to what the process's limit of open files allows. */
+function withinOpenFiles(limits: LogLimits, { factory = levelStoreFactory, logger }: LogManagerOptions): LogLimits {
+  const openFilesLimit = factory.openFilesLimit?.() ?? Infinity;
+  const maxOpenDatabases = Math.max(1, Math.floor((openFilesLimit * OPEN_FILES_SHARE) / FILES_PER_DATABASE));
+  if (maxOpenDatabases >= limits.maxOpenDatabases) return limits;
+  logger.warn('The limit of open files allows fewer open partitions than barnabas.log.max.open.partitions', {
+    openFilesLimit,
+    maxOpenPartitions: maxOpenDatabases,
+    action: 'raise the limit (ulimit -n) if this broker has more active partitions; until then they take turns',
+  });
+  return { ...limits, maxOpenDatabases };
 }
 
 function shareOf(limits: LogLimits, disks: number): LogLimits {

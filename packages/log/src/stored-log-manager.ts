@@ -11,6 +11,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import { Checkpoints } from './checkpoints.js';
+import { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import type { KeyIndexStore } from './key-index/key-index.js';
 import {
@@ -102,6 +103,7 @@ interface Stray {
 
 export class StoredLogManager implements LogManager {
   readonly directory: string;
+  readonly identity: DiskIdentity;
   readonly #limits: LogLimits;
   readonly #stores: OpenStores;
   readonly #cache: TailCache;
@@ -134,6 +136,7 @@ export class StoredLogManager implements LogManager {
     private readonly journaled: LogJournal | undefined,
   ) {
     this.directory = options.directory;
+    this.identity = new DiskIdentity([checkpoints]);
     const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
     const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / SEGMENTS_OF_DISK);
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };

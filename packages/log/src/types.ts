@@ -7,6 +7,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
+import type { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import type { RetentionInput } from './retention.js';
 import type { RemoteSegment, SegmentBuilder } from './tier/remote-segment.js';
@@ -371,6 +372,8 @@ export interface LogManager {
   readonly cleanShutdownEpoch: number;
   /** Made with the directory, or when a version that knows of it first opened it; undefined where none was given. */
   readonly directoryId?: string | undefined;
+  /** Tells the directories from older copies of them. */
+  readonly identity?: DiskIdentity;
   /**
    * Flushes and closes everything, so that the next start has nothing to recover. `cleanShutdownEpoch` is kept
    * for that start, if all of it has succeeded.

@@ -163,6 +163,7 @@ export class MetadataDelta implements ImageChanges {
       features: featuresFrom(record.features),
       flushIntervalMessages: Math.max(1, record.flushIntervalMessages),
       ...(record.logDirectoryId === undefined ? {} : { logDirectoryId: record.logDirectoryId }),
+      ...(record.diskGeneration === undefined ? {} : { diskGeneration: record.diskGeneration }),
       ...(record.machine === undefined ? {} : { machine: record.machine }),
     });
   }
@@ -180,6 +181,7 @@ export class MetadataDelta implements ImageChanges {
       fenced: record.fenced ?? broker.fenced,
       inControlledShutdown: record.inControlledShutdown ?? broker.inControlledShutdown,
       decommissioning: record.decommissioning ?? broker.decommissioning,
+      ...(record.diskGeneration === undefined ? {} : { diskGeneration: record.diskGeneration }),
     });
   }
 
@@ -268,7 +270,8 @@ export class MetadataDelta implements ImageChanges {
       replicas,
       isr,
       leader,
-      leaderEpoch: record.leader === undefined ? partition.leaderEpoch : partition.leaderEpoch + 1,
+      leaderEpoch:
+        record.leader === undefined ? partition.leaderEpoch : (record.leaderEpoch ?? partition.leaderEpoch + 1),
       partitionEpoch: partition.partitionEpoch + 1,
       addingReplicas: record.addingReplicas?.ids ?? partition.addingReplicas,
       removingReplicas: record.removingReplicas?.ids ?? partition.removingReplicas,

@@ -47,6 +47,8 @@ export interface BrokerImage {
   readonly flushIntervalMessages: number;
   /** Of its log directory; absent if it has not said. */
   readonly logDirectoryId?: string | undefined;
+  /** The highest generation that its log directory is known to have had; absent if it has reported none. */
+  readonly diskGeneration?: number | undefined;
   /** Where it runs; absent if it has not said. */
   readonly machine?: string | undefined;
 }

@@ -99,8 +99,8 @@ function* brokerRecords(image: MetadataImage): Generator<internal.MetadataRecord
     const { id: brokerId, epoch: brokerEpoch, incarnationId, rack, fenced } = broker;
     const endpoints = broker.endpoints.map((endpoint) => ({ ...endpoint }));
     const features = [...broker.features].map(([name, range]) => ({ name, ...range }));
-    const { flushIntervalMessages, logDirectoryId, machine } = broker;
-    const says = { endpoints, features, flushIntervalMessages, logDirectoryId, machine };
+    const { flushIntervalMessages, logDirectoryId, diskGeneration, machine } = broker;
+    const says = { endpoints, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, brokerEpoch, incarnationId, rack, fenced, ...says };
     yield { record: { $case: 'registerBroker', registerBroker } };
     const { inControlledShutdown, decommissioning } = broker;

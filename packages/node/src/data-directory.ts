@@ -9,7 +9,7 @@
  * Invariant: once written, a directory's cluster.id and node.id never change; a node with others is
  * refused before it opens anything. A cluster.id may be added where there was none.
  */
-import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { CliError } from '@barnabas/common/exit';
 import { writeFailure } from '@barnabas/common/text';
@@ -61,7 +61,11 @@ const propertiesFile = (root: string) => path.join(root, 'meta', 'meta.propertie
 
 function makeDirectory(directory: string): void {
   try {
-    mkdirSync(directory, { recursive: true });
+    const first = mkdirSync(directory, { recursive: true });
+    if (first === undefined) return;
+    // A new name is on disk only once its parent is synced.
+    for (let made = directory; made.length >= first.length; made = path.dirname(made))
+      syncDirectory(path.dirname(made));
   } catch (error) {
     const why = writeFailure(directory, error);
     throw new CliError(`cannot make ${directory} (${why}): choose another directory with --data-dir`);
@@ -133,7 +137,7 @@ function writeIdentity(root: string, { clusterId, nodeId }: Identity): void {
   const descriptor = openSync(draft, 'w');
   try {
     const cluster = clusterId === undefined ? '' : `cluster.id=${clusterId}\n`;
-    writeSync(descriptor, `version=1\n${cluster}node.id=${nodeId}\n`);
+    writeFileSync(descriptor, `version=1\n${cluster}node.id=${nodeId}\n`);
     fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);
@@ -142,7 +146,7 @@ function writeIdentity(root: string, { clusterId, nodeId }: Identity): void {
   for (const directory of [path.dirname(file), root]) syncDirectory(directory);
 }
 
-function syncDirectory(directory: string): void {
+export function syncDirectory(directory: string): void {
   const descriptor = openSync(directory, 'r');
   try {
     fsyncSync(descriptor);

@@ -8,6 +8,7 @@ import type { FirstUser } from '@barnabas/controller';
 import { formatScramCredential, isScramMechanism, makeScramCredential, parseScramCredential } from '@barnabas/rpc';
 import type { ScramMechanism } from '@barnabas/rpc';
 import { CliError, UsageError } from '@barnabas/common/exit';
+import { syncDirectory } from './data-directory.js';
 
 const fileIn = (dataDir: string) => path.join(dataDir, 'meta', 'first-users.json');
 
@@ -55,6 +56,7 @@ export async function toFirstUser({ name, mechanism, iterations }: NamedUser, pa
 export function writeFirstUsers(dataDir: string, users: readonly FirstUser[]): void {
   if (users.length === 0) return;
   writeFileSync(fileIn(dataDir), `${JSON.stringify(users, undefined, 2)}\n`, { mode: 0o600, flush: true });
+  syncDirectory(path.dirname(fileIn(dataDir)));
 }
 
 /** Nothing where none were given. */

@@ -13,7 +13,7 @@ export function describeSummary(scenario: string, summary: Summary): string {
   const speed = `${count(events / seconds)} events/s, ${count(virtualMs / 1000 / seconds)} virtual seconds a second`;
   const end = failed === undefined ? 'no violation' : `seed ${failed.seed} failed`;
   const runs = `${scenario}: ${count(seeds)} seeds, ${count(events)} events in ${seconds.toFixed(1)} s (${speed}): ${end}`;
-  return [runs, ...missing.map((what) => `  too seldom: ${what}`)].join('\n');
+  return [runs, ...missing.map((what) => `  low coverage: ${what}`)].join('\n');
 }
 
 export function describeFailure(

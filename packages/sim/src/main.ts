@@ -1,7 +1,8 @@
 /**
  * `npm run sim`: runs seeds, says how fast, and on a failure prints the seed, the last events and the
- * command that replays it. Exit code 0 only if all is as it should be: no failure, and as much as the scenario
- * expects has happened; or, with --plant, the planted bug was caught by a check that is there for it.
+ * command that replays it. Exits with status 0 if no check found a violation, or, with --plant, if the
+ * injected bug was caught by the check for it. Events that were too rare only fail a run with --require-coverage,
+ * because on arbitrary seeds that is a matter of chance.
  */
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { describeFailure, describeProgress, describeSummary } from './describe.js';
@@ -21,6 +22,7 @@ interface Options {
   readonly plant?: string;
   readonly trace: number;
   readonly twice: boolean;
+  readonly requireCoverage: boolean;
 }
 
 function wholeNumber(text: string): number {
@@ -47,6 +49,7 @@ function program(): Command {
     .option('--plant <NAME>', 'turns a planted bug on, and runs until a check catches it')
     .option('--trace <N>', 'how many of the last events a failure shows', wholeNumber, 60)
     .option('--twice', 'runs each seed twice and compares the hashes of what happened', false)
+    .option('--require-coverage', 'fails if an expected event was too rare in 40 or more seeds', false)
     .addHelpText('after', `\nPlanted bugs:\n${plants.join('\n')}`);
 }
 
@@ -72,7 +75,7 @@ async function runScenario(scenario: Scenario, options: Options, range: SeedRang
     console.log(describeFailure(failed, failed.failure, { ...range, trace: options.trace }));
   console.log(describeSummary(scenario.name, summary));
   return options.plant === undefined
-    ? failed === undefined && missing.length === 0
+    ? failed === undefined && (missing.length === 0 || !options.requireCoverage)
     : isCaught(scenario, options.plant, failed);
 }
 

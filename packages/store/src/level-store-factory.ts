@@ -1,5 +1,5 @@
 /** Opens LevelDB databases by directory. */
-import { statfsSync } from 'node:fs';
+import { readFileSync, statfsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -130,6 +130,16 @@ export const levelStoreFactory: StoreFactory = {
       const { bavail, blocks, bsize } = statfsSync(directory);
       return { totalBytes: blocks * bsize, usableBytes: bavail * bsize };
     } catch {
+      return undefined;
+    }
+  },
+
+  openFilesLimit(): number | undefined {
+    try {
+      const [, limit] = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1')) ?? [];
+      return limit === undefined ? undefined : Number(limit);
+    } catch {
+      // Only Linux has this file.
       return undefined;
     }
   },

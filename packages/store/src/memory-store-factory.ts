@@ -109,6 +109,23 @@ export class MemoryStoreFactory implements StoreFactory {
     }
   }
 
+  /** A copy of everything that is written at this moment, as a volume snapshot takes it. */
+  snapshot(): MemoryStoreFactory {
+    const copy = new MemoryStoreFactory();
+    copy.restore(this);
+    return copy;
+  }
+
+  /** Replaces everything by the content of a snapshot. No store may be open. */
+  restore(snapshot: MemoryStoreFactory): void {
+    for (const map of [this.#disks, this.#openings, this.#journals]) map.clear();
+    for (const [location, disk] of snapshot.#disks) this.#disks.set(location, disk.copy());
+    for (const [location, count] of snapshot.#openings) this.#openings.set(location, count);
+    for (const [directory, files] of snapshot.#journals) {
+      this.#journals.set(directory, new Map([...files].map(([name, parts]) => [name, [...parts]])));
+    }
+  }
+
   #mustBeClosed(location: string): void {
     if (this.#open.has(location)) {
       throw new StoreError('locked', `${location} is in use: close it first`, location);

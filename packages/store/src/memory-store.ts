@@ -21,6 +21,27 @@ export class MemoryDisk {
   /** What is in the first and not in the second, in order, by atomic write. */
   unsynced: (readonly StoreOperation[])[] = [];
   readonly valueFiles = new Map<string, MemoryFile>();
+  #hasFailedSync = false;
+
+  /** As on Linux: the unsynced writes stay readable, but no later sync writes them. */
+  failSync(): void {
+    this.#hasFailedSync ||= this.unsynced.length > 0;
+    this.unsynced = [];
+  }
+
+  /**
+   * After a failed sync, opening a LevelDB writes again whatever it can read. With `isEvicted` the page cache has
+   * dropped the pages by then, and their writes are gone.
+   */
+  recoverFailedSync(isEvicted: () => boolean): void {
+    if (!this.#hasFailedSync) return;
+    this.#hasFailedSync = false;
+    if (isEvicted()) {
+      for (const operations of this.unsynced) this.synced.apply(operations);
+      this.written.replaceBy(this.synced);
+    } else this.synced.replaceBy(this.written);
+    this.unsynced = [];
+  }
 
   /**
    * The machine dies. Of the writes that were not synced a prefix survives, its length chosen by
@@ -34,6 +55,7 @@ export class MemoryDisk {
       if (survives) this.synced.apply(operations);
     });
     this.unsynced = [];
+    this.#hasFailedSync = false;
     this.written.replaceBy(this.synced);
     for (const file of this.valueFiles.values()) file.crash(random, options);
   }

@@ -141,6 +141,8 @@ export interface StoreFactory {
   diskOf(directory: string): Promise<DiskSpace | undefined>;
   /** The same at once, for who must know before a write; undefined also where the disk does not say. */
   diskNow?(directory: string): DiskSpace | undefined;
+  /** How many files the process may have open; undefined if that is not known. */
+  openFilesLimit?(): number | undefined;
   /** Files for large values of a store. Without them it keeps all values itself. */
   valueFiles?(location: string): ValueFiles | undefined;
   /** Files for a journal that the stores of a directory share. Without them each store syncs for itself. */

@@ -13,6 +13,8 @@ import type { Append, Heartbeat, InstallSnapshot, Message } from './types.js';
 
 export class Follower implements Role {
   readonly name = 'follower';
+  /** The highest index acknowledged to this term's leader by this process. */
+  #acknowledged = 0;
 
   constructor(readonly node: NodeState) {}
 
@@ -75,10 +77,17 @@ export class Follower implements Role {
     }
   }
 
+  /**
+   * The leader names no index beyond what this node has acknowledged. But the disk may have been restored from an older
+   * copy since, so the index is committed only if this log is known to match the leader's up to it.
+   */
   #heartbeat(message: Heartbeat): void {
-    // The leader names no index beyond what this node has acknowledged.
-    this.node.log.commitTo(message.commitIndex);
-    this.node.send(senderOf(message), { type: 'heartbeatResponse', round: message.round });
+    const { log } = this.node;
+    const matchIndex = log.lastTerm === message.term ? log.lastIndex : Math.max(this.#acknowledged, log.commitIndex);
+    const lacksEntries = message.commitIndex > matchIndex;
+    if (!lacksEntries) log.commitTo(message.commitIndex);
+    const { round } = message;
+    this.node.send(senderOf(message), { type: 'heartbeatResponse', round, ...(lacksEntries && { lacksEntries }) });
   }
 
   #installSnapshot(message: InstallSnapshot): void {
@@ -99,6 +108,7 @@ export class Follower implements Role {
   }
 
   #acknowledge(leader: Message, matchIndex: number): void {
+    this.#acknowledged = Math.max(this.#acknowledged, matchIndex);
     this.node.send(senderOf(leader), { type: 'appendResponse', result: { ok: true, matchIndex } });
   }
 

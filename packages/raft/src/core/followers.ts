@@ -59,6 +59,14 @@ export class Followers {
     return true;
   }
 
+  /** Discards what is known about a follower's log. A snapshot transfer in progress finishes first. */
+  reset({ member, state }: Progress): void {
+    if (state.kind === 'snapshot') return;
+    const progress = new Progress(member, this.node.log.lastIndex + 1);
+    progress.active = true;
+    this.#all.set(member.id, progress);
+  }
+
   tick(): void {
     for (const progress of this.#all.values()) progress.tick();
   }

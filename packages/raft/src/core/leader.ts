@@ -79,6 +79,7 @@ export class Leader implements Role {
       follower.nudge = follower.matchIndex < this.node.log.lastIndex;
       follower.confirmedRound = Math.max(follower.confirmedRound, message.round);
       this.#proveBarriers();
+      if (message.lacksEntries === true) this.followers.reset(follower);
     }
     return undefined;
   }

@@ -82,9 +82,14 @@ describe('a follower that hears its leader', () => {
     expect(() => core.step(heartbeat(1, 3))).toThrow('a term has one leader');
   });
 
-  it('is a fault when it lacks what it had acknowledged', () => {
-    const core = makeCore({}, { hardState: { term: 1, votedFor: 2 }, entries: entries(1) });
-    expect(() => core.step(heartbeat(1, 2, 2))).toThrow('lost entries that it had acknowledged');
+  it.each([
+    ['is shorter', 1, entries(1)],
+    ['has entries of an earlier term there', 2, entries(1, 1, 1)],
+  ])('commits nothing and asks to be probed if its restored log %s', (_, term, restored) => {
+    const core = makeCore({}, { hardState: { term, votedFor: 2 }, entries: restored });
+    core.step(heartbeat(term, 2, 2));
+    expect(settle(core)).toEqual([expect.objectContaining({ type: 'heartbeatResponse', lacksEntries: true })]);
+    expect(core.status.commitIndex).toBe(0);
   });
 });
 

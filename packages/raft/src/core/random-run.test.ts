@@ -2,7 +2,7 @@ import { runs } from '../../../../test/support/runs.js';
 import { randomRun } from './test-kit/random-run.js';
 import type { RandomRunResult } from './test-kit/random-run.js';
 
-const SEEDS = Number(process.env.RAFT_SEEDS ?? runs(30, 6));
+const SEEDS = Number(process.env.RAFT_SEEDS ?? runs(30, 10));
 const FIRST_SEED = Number(process.env.RAFT_FIRST_SEED ?? 1);
 
 describe('quorums under random faults', () => {

@@ -118,6 +118,8 @@ export interface Heartbeat extends Envelope {
 export interface HeartbeatResponse extends Envelope {
   readonly type: 'heartbeatResponse';
   readonly round: number;
+  /** The follower may have lost entries that it had acknowledged: the leader must probe its log again. */
+  readonly lacksEntries?: boolean | undefined;
 }
 /**
  * Leader to follower: start from this snapshot. On its way the driver adds the snapshot's content,

@@ -48,8 +48,10 @@ function bodyOf(message: CarriedMessage): Body {
       return { $case: 'appendResponse', appendResponse: { result: resultToProto(message.result) } };
     case 'heartbeat':
       return { $case: 'heartbeat', heartbeat: { commitIndex: message.commitIndex, round: message.round } };
-    case 'heartbeatResponse':
-      return { $case: 'heartbeatResponse', heartbeatResponse: { round: message.round } };
+    case 'heartbeatResponse': {
+      const { round, lacksEntries } = message;
+      return { $case: 'heartbeatResponse', heartbeatResponse: { round, lacksEntries } };
+    }
     case 'snapshotChunk': {
       const { snapshot, sequence, last } = message;
       const configuration = bufferOf(encodeConfiguration(message.configuration));

@@ -1,5 +1,6 @@
 /** What goes wrong in a run, and the operator who starts the broker again. */
 import { unreachable } from '@barnabas/common';
+import { isTransient } from '../disk/disk-errors.js';
 import type { Fault } from './plan.js';
 import { newSetting } from './topics.js';
 import type { World } from './world.js';
@@ -52,6 +53,12 @@ export class Nemesis {
         return world.disk.stall(dice.between(10, 3000));
       case 'failedWrite':
         return world.disk.failNextWrite(dice.pick(['refused', 'unsynced']));
+      case 'failedSync':
+        return world.disk.failNextSync();
+      case 'failedRead':
+        return world.disk.failNextReads(dice.between(1, 3));
+      case 'outOfFiles':
+        return world.disk.exhaustFiles(dice.between(10, 1000));
       case 'brokenLink':
         return world.broker?.someLink()?.breakOff();
       case 'clockJump':
@@ -134,7 +141,7 @@ export class Nemesis {
     const { broker, history } = this.world;
     for (const replica of broker?.node?.driver.partitions() ?? []) {
       const isRotten = history.partition(replica.topicId, replica.partition)?.isRotten === true;
-      if (replica.log.kind === 'offline' && !isRotten) return true;
+      if (replica.log.kind === 'offline' && !isRotten && !isTransient(replica.log.reason)) return true;
     }
     return false;
   }

@@ -8,6 +8,7 @@ import type { RoleNode } from './nodes/role-node.js';
 import { Outages } from './outages.js';
 import type { ClusterFault } from './plan.js';
 import { startBurst } from './fault-burst.js';
+import { Restores } from './restores.js';
 import { rot } from './rot.js';
 import { unsteadyFollower } from './unsteady-follower.js';
 
@@ -17,6 +18,7 @@ export class ClusterNemesis {
   /** Most clusters are left in peace until their topics are there. */
   readonly #isImpatient: boolean;
   readonly #outages: Outages;
+  readonly #restores: Restores;
 
   constructor(
     private readonly cluster: Cluster,
@@ -24,6 +26,7 @@ export class ClusterNemesis {
   ) {
     this.#isImpatient = cluster.dice.chance(0.15);
     this.#outages = new Outages(cluster);
+    this.#restores = new Restores(cluster);
     this.#act();
   }
 
@@ -79,6 +82,18 @@ export class ClusterNemesis {
         return this.admin.deleteRecordsSomewhere();
       case 'failedWrite':
         return node.disk.failNextWrite(dice.pick(['refused', 'unsynced']));
+      case 'failedSync':
+        return node.disk.failNextSync();
+      case 'failedRead':
+        return node.disk.failNextReads(dice.between(1, 3));
+      case 'outOfFiles':
+        // A flood of connections often reaches all brokers.
+        for (const each of dice.chance(0.5) ? [node] : brokers) each.disk.exhaustFiles(dice.between(50, 3000));
+        return;
+      case 'olderDisk':
+        return this.#restores.ofBroker();
+      case 'olderControllerDisk':
+        return this.#restores.ofController();
       case 'reset':
         return this.cluster.network.reset();
       case 'slowLink':

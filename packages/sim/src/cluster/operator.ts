@@ -1,9 +1,10 @@
 /**
  * The operator of a simulated cluster. Starts machines again. Where a broker holds the last complete replica of a
- * partition and cannot use it, the operator restarts the broker, or, if the replica has rotted, has another one elected
- * without its records.
+ * partition and cannot use it, the operator restarts the broker, or, if the replica has rotted or was restored from
+ * an older copy, accepts the loss. The operator does nothing about transient failures: the cluster must recover itself.
  */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
+import { isTransient } from '../disk/disk-errors.js';
 import type { ClusterAdmin } from './clients/admin.js';
 import type { Cluster } from './cluster.js';
 import type { BrokerNode } from './nodes/broker-node.js';
@@ -27,14 +28,18 @@ export class Operator {
 
   #help(broker: BrokerNode): void {
     const { truth } = this.cluster;
-    const lost = lastOnesOffline(broker);
-    const [rotten] = lost.filter(({ topicId, partition }) => truth.replica(broker.id, topicId, partition).isRotten);
-    if (rotten !== undefined && rotten.replicas.length > 1) {
-      const { topic, topicId, partition } = rotten;
+    const failed = lastOnesOffline(broker);
+    const isDamaged = ({ topicId, partition, replicas, lost }: ReplicaPartition): boolean =>
+      truth.replica(broker.id, topicId, partition).isRotten
+        ? replicas.length > 1
+        : lost !== undefined && broker.disk.wasRestored;
+    const damaged = failed.find(isDamaged);
+    if (damaged !== undefined) {
+      const { topic, topicId, partition } = damaged;
       truth.partition(topic, topicId, partition).mayHaveLost = true;
-      this.#restartOthers(broker, rotten);
+      this.#restartOthers(broker, damaged);
       this.admin.electUncleanly({ topic, partition });
-    } else if (lost.length > 0) broker.stop(1000);
+    } else if (failed.some(({ log }) => log.kind === 'offline' && !isTransient(log.reason))) broker.stop(1000);
   }
 
   /**

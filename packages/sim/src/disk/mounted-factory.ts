@@ -1,4 +1,5 @@
 /** The stores on a simulated disk as one process opens them: every call is an event of its own. */
+import { FailureLatch } from '@barnabas/store';
 import type { JournalFiles, KeyValueStore, OpenOptions, StoreFactory, ValueFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
 import { MountedJournal } from './mounted-journal.js';
@@ -11,12 +12,20 @@ export class MountedFactory implements StoreFactory {
     private readonly disk: SimulatedDisk,
     private readonly scope: Scope,
     private readonly hasJournals = true,
+    private readonly newLatch = (): Pick<FailureLatch, 'run'> => new FailureLatch(),
   ) {}
+
+  /** For injected bugs: stores that stay writable after a failure. */
+  withoutLatch(): MountedFactory {
+    return new MountedFactory(this.disk, this.scope, this.hasJournals, () => ({ run: (change) => change() }));
+  }
 
   async open(location: string, options?: OpenOptions): Promise<KeyValueStore> {
     await this.scope.delay(this.disk.readMs(), `disk open ${location}`);
+    this.disk.openFile(location);
     const store = await this.disk.files.open(location, options);
-    return new MountedStore(store, this.disk, this.scope);
+    store.disk.recoverFailedSync(() => this.disk.isEvicted());
+    return new MountedStore(store, this.disk, this.scope, this.newLatch());
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
@@ -31,6 +40,7 @@ export class MountedFactory implements StoreFactory {
 
   async list(directory: string): Promise<string[]> {
     await this.scope.delay(this.disk.readMs(), `disk list ${directory}`);
+    this.disk.openFile(directory);
     return this.disk.files.list(directory);
   }
 
@@ -59,7 +69,7 @@ export class MountedFactory implements StoreFactory {
   }
 
   valueFiles(location: string): ValueFiles {
-    return new MountedValueFiles(this.disk.files.valueFiles(location), this.disk, this.scope);
+    return new MountedValueFiles(location, this.disk.files.valueFiles(location), this.disk, this.scope);
   }
 
   stampOf(location: string): Promise<string | undefined> {

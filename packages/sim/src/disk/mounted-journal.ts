@@ -2,9 +2,9 @@
  * The files of a journal on a simulated disk. An append is two events: a part of it reaches the disk, then the rest. So
  * the power can go in between, and a call that fails may have left a part.
  */
-import { StoreError } from '@barnabas/store';
 import type { JournalFile, JournalFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
+import { diskError } from './disk-errors.js';
 import type { SimulatedDisk } from './simulated-disk.js';
 
 export class MountedJournal implements JournalFiles {
@@ -26,7 +26,8 @@ export class MountedJournal implements JournalFiles {
 
   async create(name: string): Promise<JournalFile> {
     await this.scope.delay(this.disk.syncMs(), 'journal create');
-    if (this.disk.isFull) throw failure('no-space');
+    this.disk.openFile('the journal');
+    if (this.disk.isFull) throw diskError('full', 'the journal');
     const file = await this.files.create(name);
     return { append: (bytes) => this.#append(file, Buffer.from(bytes)), close: () => file.close() };
   }
@@ -39,16 +40,13 @@ export class MountedJournal implements JournalFiles {
   async #append(file: JournalFile, bytes: Buffer): Promise<void> {
     const refusal = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'journal write');
-    if (this.disk.isFull) throw failure('no-space');
-    if (refusal === 'refused') throw failure('io');
+    if (this.disk.isFull) throw diskError('full', 'the journal');
+    if (refusal === 'refused') throw diskError('write', 'the journal');
     const written = this.disk.partOf(bytes.length);
     await file.append(bytes.subarray(0, written));
     await this.scope.delay(this.disk.syncMs(), 'journal sync');
-    if (refusal !== undefined) throw failure('io');
+    if (refusal !== undefined) throw diskError('write', 'the journal');
+    if (this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
     await file.append(bytes.subarray(written));
   }
-}
-
-function failure(kind: 'io' | 'no-space'): StoreError {
-  return new StoreError(kind, 'the simulated disk of the journal failed', 'journal');
 }

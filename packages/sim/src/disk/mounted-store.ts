@@ -3,12 +3,14 @@
  * reaching the operating system and its reaching the disk. Calls of one process complete in any order.
  *
  * A write is refused whole or applied whole (KV2 of the port); a sync puts on disk whatever was
- * applied before it, as an fsync of LevelDB's write-ahead file does.
+ * applied before it, as an fsync of LevelDB's write-ahead file does. A failed sync drops that data, and the next
+ * one succeeds: only the product's FailureLatch, which LevelStore uses too, makes the failure final (KV6).
  */
 import { StoreError } from '@barnabas/store';
-import type { Entry, KeyRange, KeyValueStore, MemoryStore, ReadOptions } from '@barnabas/store';
+import type { Entry, FailureLatch, KeyRange, KeyValueStore, MemoryStore, ReadOptions } from '@barnabas/store';
 import type { StoreOperation, WriteOptions } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
+import { diskError } from './disk-errors.js';
 import type { SimulatedDisk } from './simulated-disk.js';
 
 export class MountedStore implements KeyValueStore {
@@ -21,6 +23,7 @@ export class MountedStore implements KeyValueStore {
     private readonly store: MemoryStore,
     private readonly disk: SimulatedDisk,
     private readonly scope: Scope,
+    private readonly latch: Pick<FailureLatch, 'run'>,
   ) {
     this.#name = store.location.slice(store.location.lastIndexOf('/') + 1);
   }
@@ -28,6 +31,7 @@ export class MountedStore implements KeyValueStore {
   get(key: Uint8Array): Promise<Buffer | undefined> {
     return this.#call(async () => {
       await this.#turn(this.disk.readMs(), 'get');
+      this.disk.read(this.store.location);
       return this.store.get(key);
     });
   }
@@ -39,6 +43,7 @@ export class MountedStore implements KeyValueStore {
   readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
     return this.#call(async () => {
       await this.#turn(this.disk.readMs(), 'read');
+      this.disk.read(this.store.location);
       return this.store.readChunk(options);
     });
   }
@@ -46,33 +51,40 @@ export class MountedStore implements KeyValueStore {
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
     for await (const chunk of this.store.read(options)) {
       await this.#turn(this.disk.readMs(), 'read on');
+      this.disk.read(this.store.location);
       yield chunk;
     }
   }
 
   write(operations: readonly StoreOperation[], { sync }: WriteOptions): Promise<void> {
     const copies = operations.map(copyOf);
-    return this.#call(async () => {
+    const { location } = this.store;
+    return this.#change(async () => {
       const failure = this.disk.nextFailure();
       await this.#turn(this.disk.writeMs(), 'write');
-      if (this.disk.isFull) throw this.#isFull();
-      if (failure === 'refused') throw this.#failure();
-      if (sync === 'this') {
+      if (this.disk.isFull) throw diskError('full', location);
+      if (failure === 'refused') throw diskError('write', location);
+      if (sync === 'this' && failure === undefined) {
         await this.#turn(this.disk.syncMs(), 'sync');
-        if (failure !== undefined) throw this.#failure();
-        return this.store.write(copies, { sync });
+        if (!this.disk.isSyncFailing()) return this.store.write(copies, { sync });
+        await this.store.write(copies, { sync: false });
+        this.#failSync();
       }
       await this.store.write(copies, { sync: false });
-      if (sync || failure !== undefined) await this.#sync(failure !== undefined);
+      if (sync !== false || failure !== undefined) await this.#sync(failure !== undefined);
     });
   }
 
   sync(): Promise<void> {
-    return this.#call(() => this.#sync(this.disk.nextFailure() !== undefined));
+    return this.#change(() => {
+      // LevelStore opens the write-ahead files to sync them.
+      if (this.store.disk.unsynced.length > 0) this.disk.openFile(this.store.location);
+      return this.#sync(this.disk.nextFailure() !== undefined);
+    });
   }
 
   clear(range: KeyRange): Promise<void> {
-    return this.#call(async () => {
+    return this.#change(async () => {
       await this.#turn(this.disk.writeMs(), 'clear');
       await this.store.clear(range);
     });
@@ -99,18 +111,18 @@ export class MountedStore implements KeyValueStore {
 
   async #sync(fails: boolean): Promise<void> {
     await this.#turn(this.disk.syncMs(), 'sync');
-    if (fails) throw this.#failure();
+    if (fails) throw diskError('write', this.store.location);
+    if (this.disk.isSyncFailing()) this.#failSync();
     await this.store.sync();
   }
 
-  #failure(): StoreError {
-    const { location } = this.store;
-    return new StoreError('io', `the simulated disk of ${location} failed`, location);
+  #failSync(): never {
+    this.store.disk.failSync();
+    throw diskError('sync', this.store.location);
   }
 
-  #isFull(): StoreError {
-    const { location } = this.store;
-    return new StoreError('no-space', `the simulated disk of ${location} is full`, location);
+  #change(change: () => Promise<void>): Promise<void> {
+    return this.#call(() => this.latch.run(change));
   }
 
   #turn(ms: number, what: string): Promise<void> {

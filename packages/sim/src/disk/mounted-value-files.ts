@@ -1,15 +1,17 @@
 /**
  * Value files on a simulated disk. A write is two events, and its sync a third: so the power can go when a part of it has
- * reached the disk, and a call that fails may have left a part.
+ * reached the disk, and a call that fails may have left a part. A failed sync drops the file's dirty data, and fails
+ * the other calls in flight too, as it does on Linux if each has its own descriptor.
  */
-import { StoreError } from '@barnabas/store';
 import type { StoreFactory, ValueFile, ValueFiles } from '@barnabas/store';
 import { withOverrides } from '../kernel/overrides.js';
 import type { Scope } from '../kernel/scheduler.js';
+import { diskError } from './disk-errors.js';
 import type { SimulatedDisk } from './simulated-disk.js';
 
 export class MountedValueFiles implements ValueFiles {
   constructor(
+    private readonly location: string,
     private readonly files: ValueFiles,
     private readonly disk: SimulatedDisk,
     private readonly scope: Scope,
@@ -17,18 +19,21 @@ export class MountedValueFiles implements ValueFiles {
 
   async list(): Promise<readonly string[]> {
     await this.scope.delay(this.disk.readMs(), 'value files list');
+    this.disk.openFile(this.location);
     return this.files.list();
   }
 
   async create(name: string): Promise<ValueFile> {
     await this.scope.delay(this.disk.syncMs(), 'value file create');
-    if (this.disk.isFull) throw failure('no-space');
-    return this.#mounted(await this.files.create(name));
+    this.disk.openFile(this.location);
+    if (this.disk.isFull) throw diskError('full', this.location);
+    return this.#mounted(name, await this.files.create(name));
   }
 
   async open(name: string): Promise<ValueFile> {
     await this.scope.delay(this.disk.readMs(), 'value file open');
-    return this.#mounted(await this.files.open(name));
+    this.disk.openFile(this.location);
+    return this.#mounted(name, await this.files.open(name));
   }
 
   readSync(name: string, position: number, length: number): Buffer {
@@ -40,43 +45,55 @@ export class MountedValueFiles implements ValueFiles {
     await this.files.remove(name);
   }
 
-  #mounted(file: ValueFile): ValueFile {
+  #mounted(name: string, file: ValueFile): ValueFile {
+    const { disk, scope, location } = this;
+    let failedSyncs = 0;
+    const sync = async (failedBefore: number): Promise<void> => {
+      if (disk.isSyncFailing()) {
+        disk.files.disk(location)?.valueFiles.get(name)?.failSync();
+        failedSyncs++;
+      }
+      if (failedSyncs > failedBefore) throw diskError('sync', location);
+      await file.sync();
+    };
     return {
       size: () => file.size(),
-      write: (bytes, position, options) => this.#write(file, Buffer.concat(bytes), position, options),
+      write: async (bytes, position, options) => {
+        const failedBefore = failedSyncs;
+        await this.#write(file, Buffer.concat(bytes), position, options);
+        if (options.sync) await sync(failedBefore);
+      },
       sync: async () => {
-        const refusal = this.disk.nextFailure();
-        await this.scope.delay(this.disk.syncMs(), 'value file sync');
-        if (refusal !== undefined) throw failure('io');
-        await file.sync();
+        const [refusal, failedBefore] = [disk.nextFailure(), failedSyncs];
+        await scope.delay(disk.syncMs(), 'value file sync');
+        if (refusal !== undefined) throw diskError('write', location);
+        await sync(failedBefore);
       },
       truncate: async (size) => {
-        await this.scope.delay(this.disk.writeMs(), 'value file truncate');
+        await scope.delay(disk.writeMs(), 'value file truncate');
         await file.truncate(size);
       },
       read: async (position, length) => {
-        await this.scope.delay(this.disk.readMs(), 'value file read');
+        await scope.delay(disk.readMs(), 'value file read');
+        disk.read(location);
         return file.read(position, length);
       },
       close: () => file.close(),
     };
   }
 
+  /** Takes the time of the sync, and leaves the sync itself to the caller. */
   async #write(file: ValueFile, bytes: Buffer, position: number, { sync }: { readonly sync: boolean }): Promise<void> {
     const refusal = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'value file write');
-    if (this.disk.isFull) throw failure('no-space');
-    if (refusal === 'refused') throw failure('io');
+    if (this.disk.isFull) throw diskError('full', this.location);
+    if (refusal === 'refused') throw diskError('write', this.location);
     const written = this.disk.partOf(bytes.length);
     await file.write([bytes.subarray(0, written)], position, { sync: false });
     await this.scope.delay(sync ? this.disk.syncMs() : this.disk.writeMs(), 'value file write on');
-    await file.write([bytes.subarray(written)], position + written, { sync });
-    if (refusal !== undefined) throw failure('io');
+    await file.write([bytes.subarray(written)], position + written, { sync: false });
+    if (refusal !== undefined) throw diskError('write', this.location);
   }
-}
-
-function failure(kind: 'io' | 'no-space'): StoreError {
-  return new StoreError(kind, 'the simulated disk of a value file failed', 'value file');
 }
 
 /** Which machines have them: some keep all batches in their databases, as before storage.version 1. */

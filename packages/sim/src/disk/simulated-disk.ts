@@ -5,6 +5,7 @@
  * Owns: when a call completes and whether it does. What a store is stays with @barnabas/store.
  */
 import { MemoryStoreFactory } from '@barnabas/store';
+import { diskError } from './disk-errors.js';
 import type { Dice } from '../kernel/dice.js';
 import type { Scheduler } from '../kernel/scheduler.js';
 
@@ -12,7 +13,7 @@ import type { Scheduler } from '../kernel/scheduler.js';
 export type WriteFailure =
   /** Nothing of it reaches the disk. */
   | 'refused'
-  /** The write is on disk, but the sync fails: the caller cannot know whether it is. */
+  /** The write is applied, but fails all the same: the caller cannot know whether it is on disk. */
   | 'unsynced';
 
 export interface DiskLatency {
@@ -27,7 +28,14 @@ export class SimulatedDisk {
   #fullUntilMs = 0;
   #slowUntilMs = 0;
   #slowness = 1;
+  #outOfFilesUntilMs = 0;
   #failures: WriteFailure[] = [];
+  #failingSyncs = 0;
+  #failingReads = 0;
+  /** Whether pages whose sync has failed may leave the page cache before their database is reopened. */
+  evictsPages = false;
+  /** It has been replaced by an older copy at some time. */
+  wasRestored = false;
 
   constructor(
     private readonly scheduler: Scheduler,
@@ -59,12 +67,52 @@ export class SimulatedDisk {
     this.#failures.push(failure);
   }
 
+  /** As on Linux, the data that the sync should have written is dropped, and the sync after it succeeds. */
+  failNextSync(): void {
+    this.#failingSyncs++;
+  }
+
+  failNextReads(count: number): void {
+    this.#failingReads += count;
+  }
+
+  /** Until then, no file or directory can be opened. */
+  exhaustFiles(ms: number): void {
+    this.#outOfFilesUntilMs = this.scheduler.elapsedMs + ms;
+  }
+
+  /** Call it where a real call needs a file descriptor. */
+  openFile(location: string): void {
+    if (this.scheduler.elapsedMs < this.#outOfFilesUntilMs) throw diskError('files', location);
+  }
+
+  /** Call it for each read. */
+  read(location: string): void {
+    if (this.#failingReads === 0) return;
+    this.#failingReads--;
+    throw diskError('read', location);
+  }
+
+  /** Call it for each sync. */
+  isSyncFailing(): boolean {
+    if (this.#failingSyncs === 0) return false;
+    this.#failingSyncs--;
+    return true;
+  }
+
+  isEvicted(): boolean {
+    return this.evictsPages && this.dice.chance(0.5);
+  }
+
   /** No more faults. */
   heal(): void {
     this.#stalledUntilMs = 0;
     this.#slowUntilMs = 0;
     this.#fullUntilMs = 0;
+    this.#outOfFilesUntilMs = 0;
     this.#failures = [];
+    this.#failingSyncs = 0;
+    this.#failingReads = 0;
   }
 
   nextFailure(): WriteFailure | undefined {

@@ -68,7 +68,7 @@ export function planClusterOfGroups(dice: Dice, needs: readonly Need[]): Cluster
     consumers: 0,
     topics: planTopics(dice, needs),
     // Records that a client deletes or a disk loses are never delivered, and the run waits until all records are.
-    faults: base.faults.filter((one) => one !== 'deletedRecords' && one !== 'rot'),
+    faults: base.faults.filter((one) => !['deletedRecords', 'rot', 'olderDisk'].includes(one)),
     faultEveryMs: dice.between(500, 5000),
     controllerConfig: { ...base.controllerConfig, ...voters },
     brokerConfig: {

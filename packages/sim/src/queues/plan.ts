@@ -33,7 +33,7 @@ export interface QueuesPlan {
 }
 
 /** Left out: deleted records are never delivered, and a clock that is set back holds up records that wait for a time. */
-const UNFIT = ['deletedRecords', 'rot', 'deletedTopic', 'clockStep'];
+const UNFIT = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic', 'clockStep'];
 
 /** A small cluster whose faults leave workers time to do something between them. */
 export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): ClusterPlan {

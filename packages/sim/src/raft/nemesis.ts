@@ -43,6 +43,10 @@ export class QuorumNemesis {
         return node.disk.slow(dice.between(2, 20), dice.between(100, 3000));
       case 'failedWrite':
         return node.disk.failNextWrite(dice.pick(['refused', 'unsynced']));
+      case 'failedSync':
+        return node.disk.failNextSync();
+      case 'failedRead':
+        return node.disk.failNextReads(1);
       case 'isolation':
         return this.#cutOff([node]);
       case 'deposition':

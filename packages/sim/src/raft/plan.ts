@@ -10,6 +10,8 @@ export const FAULTS = [
   'stall',
   'slowDisk',
   'failedWrite',
+  'failedSync',
+  'failedRead',
   'isolation',
   'deposition',
   'oneWay',

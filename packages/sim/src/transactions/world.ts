@@ -40,7 +40,7 @@ export class TransactionsWorld extends Cluster {
 }
 
 /** Left out: these delete records, or delete a topic and make it again, and with them a part of a transaction. */
-const DESTRUCTIVE = ['deletedRecords', 'rot', 'deletedTopic'];
+const DESTRUCTIVE = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic'];
 
 function plan(dice: Dice, needs: readonly Need[]): ClusterPlan {
   const base = planCluster(dice, needs);

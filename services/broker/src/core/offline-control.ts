@@ -11,6 +11,8 @@
  * is opened again in its leader epoch: no other replica has heard of what the failed write may have lost. One that has lost
  * records is reported, as is the last one of several: it leads by name until an operator accepts the loss, and is then
  * opened with what it still has.
+ * The last of several replicas is retried after a transient failure: it asks to be elected again, and reopens its log in
+ * the new leader epoch.
  * Protocol: docs/protocols/replication.md, section 9; races 2 and 10.
  */
 import type { Emit } from './events.js';
@@ -26,6 +28,10 @@ interface Failure {
   /** Failures in a row. */
   attempts: number;
   isOffline: boolean;
+  /** A full disk or a lack of file descriptors. */
+  readonly isTransient: boolean;
+  /** A `reopen` event is to come. */
+  isWaiting: boolean;
 }
 
 export class OfflineControl<Token> {
@@ -49,7 +55,15 @@ export class OfflineControl<Token> {
   failed(partition: Partition<Token>, corrupt: boolean, isPassing: boolean): void {
     const attempts = (this.#failures.get(partition)?.attempts ?? 0) + 1;
     const { leaderEpoch } = partition;
-    const failure = { corrupt, leaderEpoch, reportedOffset: undefined, attempts, isOffline: true };
+    const failure = {
+      corrupt,
+      leaderEpoch,
+      reportedOffset: undefined,
+      attempts,
+      isOffline: true,
+      isTransient: isPassing,
+      isWaiting: false,
+    };
     this.#failures.set(partition, failure);
     this.#report(partition, failure);
     if (isPassing && isAlone(partition)) this.emit({ type: 'reopenLater', partition, attempt: attempts });
@@ -59,7 +73,8 @@ export class OfflineControl<Token> {
   reopen(partition: Partition<Token>): void {
     const failure = this.#failures.get(partition);
     if (failure?.isOffline !== true || partition.log.kind !== 'offline') return;
-    if (!isAlone(partition)) return this.#report(partition, failure);
+    failure.isWaiting = false;
+    if (!isAlone(partition)) return this.#report(partition, failure, mayRetry(partition, failure));
     failure.isOffline = false;
     partition.opening();
     this.emit({ type: 'openLog', partition });
@@ -95,7 +110,8 @@ export class OfflineControl<Token> {
       return;
     }
     if (reportedOffset === undefined || this.#metadataOffset < reportedOffset) return;
-    if (partition.isLossAccepted && partition.leaderEpoch > failure.leaderEpoch) {
+    const mayLead = partition.isLossAccepted || (failure.isTransient && partition.isLeader);
+    if (mayLead && partition.leaderEpoch > failure.leaderEpoch) {
       failure.isOffline = false;
       partition.opening();
       this.emit({ type: 'reviveLog', partition, corrupt: false, attempt: failure.attempts });
@@ -111,13 +127,23 @@ export class OfflineControl<Token> {
     // Told in an earlier epoch than the controller's, it may have been passed over; and who was the last
     // one may not be any more.
     if (isCountedOn(partition) && leadsElsewhere(partition)) this.#report(partition, failure);
+    else if (mayRetry(partition, failure) && !failure.isWaiting) {
+      failure.isWaiting = true;
+      this.emit({ type: 'reopenLater', partition, attempt: failure.attempts });
+    }
   }
 
-  #report(partition: Partition<Token>, failure: Failure): void {
+  #report(partition: Partition<Token>, failure: Failure, isRetry = false): void {
     if (!this.#started || (isAlone(partition) && !failure.corrupt)) return;
     failure.reportedOffset = undefined;
+    partition.markRetry(isRetry);
     this.emit({ type: 'reportOffline', partition, leaderEpoch: partition.leaderEpoch });
   }
+}
+
+/** The controller has taken note of a transient failure, and has no other replica to elect. */
+function mayRetry<Token>(partition: Partition<Token>, { isTransient, reportedOffset }: Failure): boolean {
+  return isTransient && reportedOffset !== undefined && partition.leader === -1 && isCountedOn(partition);
 }
 
 function isAlone<Token>({ replicas }: Partition<Token>): boolean {

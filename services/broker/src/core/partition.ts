@@ -30,7 +30,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import { AppendQueue } from './append-queue.js';
 import type { Assignment, LogCut, LostOffsets, ReplicaConfig } from './assignment.js';
 import { Fifo } from './fifo.js';
-import type { FollowSink } from './follow.js';
+import type { Follow, FollowSink } from './follow.js';
 import { FollowerState } from './follower-state.js';
 import { LeaderState } from './leader-state.js';
 import type { PendingProduce } from './pending-produce.js';
@@ -40,8 +40,14 @@ export type LogState =
   | { readonly kind: 'closed' }
   | { readonly kind: 'opening' }
   | { readonly kind: 'online' }
-  /** `lost` where it holds less than was written to it. */
-  | { readonly kind: 'offline'; readonly reason: string; readonly lost?: LostOffsets | undefined }
+  | {
+      readonly kind: 'offline';
+      readonly reason: string;
+      /** Set if it holds less than was written to it. */
+      readonly lost?: LostOffsets | undefined;
+      /** The next report asks the controller to elect this replica again. */
+      readonly isRetry?: boolean;
+    }
   | { readonly kind: 'removed' };
 
 /** Offsets with which a log opens. */
@@ -79,6 +85,8 @@ export class Partition<Token = unknown> {
   #assignment: Assignment;
   #log: LogState = CLOSED;
   #isLogFailed = false;
+  /** The log has neither caught up with a leader nor committed a record since it was opened: it may be an older copy. */
+  #isUnconfirmed = true;
   #leading: LeaderState | undefined;
   #following: FollowerState | undefined;
   #logStartOffset = 0;
@@ -274,6 +282,7 @@ export class Partition<Token = unknown> {
     assert(this.#log.kind === 'opening', 'only a log being opened can be open', { log: this.#log.kind });
     this.#log = ONLINE;
     this.#isLogFailed = false;
+    this.#isUnconfirmed = true;
     this.#logStartOffset = log.logStartOffset;
     this.#logEndOffset = log.logEndOffset;
     this.#stableEndOffset = log.logEndOffset;
@@ -286,6 +295,26 @@ export class Partition<Token = unknown> {
   failed(reason: string, lost?: LostOffsets): void {
     this.#log = { kind: 'offline', reason, lost };
     this.#isLogFailed = true;
+  }
+
+  markRetry(isRetry: boolean): void {
+    if (this.#log.kind === 'offline' && isRetry !== (this.#log.isRetry ?? false)) this.#log = { ...this.#log, isRetry };
+  }
+
+  /**
+   * Whether this leader must step down for a follower instead of truncating it. That is so if its own log may be an
+   * older copy, and the follower could be elected and has a more recent log, by Raft's comparison. Nothing was committed
+   * in this epoch without that follower, so stepping down loses nothing.
+   *
+   * `epochEndOffset`: where the latest epoch of this log that is not above the follower's last one ends.
+   */
+  isOutdatedBy({ brokerId, lastEpoch, logEndOffset }: Follow, epochEndOffset: number | undefined): boolean {
+    const start = this.#leading?.epochStartOffset;
+    // A mirror is cut on purpose.
+    if (!this.#isUnconfirmed || start === undefined || this.#assignment.cut !== undefined) return false;
+    if (!this.isr.includes(brokerId) && !this.eligibleLeaderReplicas.includes(brokerId)) return false;
+    if (lastEpoch < 0 || lastEpoch >= this.leaderEpoch) return false;
+    return (epochEndOffset ?? this.#logStartOffset) >= start && logEndOffset > this.#logStartOffset;
   }
 
   removed(): readonly FollowSink[] {
@@ -332,6 +361,7 @@ export class Partition<Token = unknown> {
   advanceHighWatermark(): boolean {
     if (this.#log.kind !== 'online') return false;
     const allowed = this.#allowedHighWatermark();
+    if (this.#isUnconfirmed && this.#isConfirmedBy(allowed)) this.#isUnconfirmed = false;
     if (allowed <= this.#highWatermark) return false;
     this.#highWatermark = allowed;
     return true;
@@ -355,6 +385,11 @@ export class Partition<Token = unknown> {
     }
     if (kind === 'online') this.#checkOffsets();
     this.#leading?.checkInvariants(this.replicas);
+  }
+
+  #isConfirmedBy(highWatermark: number): boolean {
+    if (this.#leading !== undefined) return highWatermark > (this.#leading.epochStartOffset ?? Infinity);
+    return this.#following?.phase === 'fetching' && this.#stableEndOffset >= this.#following.leaderHighWatermark;
   }
 
   #takeRole(now: number): void {

@@ -55,6 +55,15 @@ export function lostReason({ fromOffset, toOffset }: LostOffsets): string {
   return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
 }
 
+/** Why a leader steps down after a restart. */
+export function outdatedLeader(at: PartitionName, followerId: number): BarnabasError {
+  return refusal(
+    'KAFKA_STORAGE_ERROR',
+    `broker ${followerId} has a more recent log of ${nameOf(at)} and takes over; this replica rejoins automatically`,
+    { topic: at.topic, partition: at.partition, kind: 'behind' },
+  );
+}
+
 export function noLeader(at: PartitionName): BarnabasError {
   return refusal('LEADER_NOT_AVAILABLE', `${nameOf(at)} has no leader now: wait and retry`, {
     topic: at.topic,

@@ -13,11 +13,13 @@
  */
 import { deferred } from '@barnabas/common';
 import type { Clock, Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
+import type { LogManager } from '@barnabas/log';
 import { announcedFeatures, randomUuid } from '@barnabas/metadata';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
 
 /**
  * Undefined while the controller has answered lately: then no other broker leads a partition that this one leads.
@@ -59,6 +61,8 @@ export interface LifecycleOptions {
 
 /** While something is expected of the controller, it is asked more often than every heartbeat interval. */
 const IMPATIENT_MS = 100;
+/** A stalled disk must not delay moving the leaderships away. */
+const LAST_GENERATION_TIMEOUT_MS = 500;
 const SHORTEST_CALL_TIMEOUT_MS = 1_000;
 /** Well within broker.session.timeout.ms, before whose end the controller replaces no silent leader. */
 const INTERVALS_UNTIL_UNSURE = 2;
@@ -72,6 +76,7 @@ export class BrokerLifecycle {
   #clusterId = '';
   /** Of the log directory. */
   #directoryId: string | undefined;
+  #restores: RestoreDetector | undefined;
   #brokerEpoch: number | undefined;
   /** The last registration after which nothing has been lost; -1 after a crash. */
   #previousEpoch = -1;
@@ -118,13 +123,20 @@ export class BrokerLifecycle {
   async start(
     endpoints: internal.Endpoint[],
     clusterId: string,
-    disk: { readonly cleanShutdownEpoch: number; readonly directoryId?: string | undefined },
+    disk: {
+      readonly cleanShutdownEpoch: number;
+      readonly directoryId?: string | undefined;
+      readonly logs?: Pick<LogManager, 'identity'>;
+    },
   ): Promise<void> {
     this.#previousEpoch = disk.cleanShutdownEpoch;
     this.#directoryId = disk.directoryId;
     this.#endpoints = endpoints;
     this.#clusterId = clusterId;
-    const { clock, source, nodeId, registrationTimeoutMs } = this.options;
+    const { clock, source, nodeId, registrationTimeoutMs, logger } = this.options;
+    const image = (): MetadataImage => source.image;
+    const identity = disk.logs?.identity;
+    this.#restores = identity && new RestoreDetector({ disk: identity, nodeId, image, clock, logger });
     const deadline = clock.monotonic() + registrationTimeoutMs;
     await this.#registerUntil(deadline);
     this.#running = this.#run();
@@ -142,11 +154,20 @@ export class BrokerLifecycle {
   /** Asks for leave; resolves when the controller has moved leaderships away, or after `timeoutMs`. */
   async leave(timeoutMs: number): Promise<void> {
     if (this.#brokerEpoch === undefined || this.#over) return;
+    const timeout = this.options.timers.after(timeoutMs, () => this.#left.resolve());
+    if (this.#restores !== undefined) await this.#advanceLastGeneration(this.#restores);
     this.#leaving = true;
     this.#wake();
-    const timeout = this.options.timers.after(timeoutMs, () => this.#left.resolve());
     await this.#left.promise;
     timeout.cancel();
+  }
+
+  /** Afterwards every copy that was taken while this broker served is recognized as older. */
+  async #advanceLastGeneration(restores: RestoreDetector): Promise<void> {
+    const late = deferred<void>();
+    const timer = this.options.timers.after(LAST_GENERATION_TIMEOUT_MS, () => late.resolve());
+    await Promise.race([restores.advance(), late.promise, this.#left.promise]);
+    timer.cancel();
   }
 
   /** No more heartbeats. */
@@ -199,6 +220,7 @@ export class BrokerLifecycle {
     const { nodeId, rack, machine, flushIntervalMessages, controller, clock, registrationTimeoutMs, logger } =
       this.options;
     const left = Math.min(registrationTimeoutMs, deadline - clock.monotonic());
+    const seen = this.#restores?.seen;
     const request = {
       brokerId: nodeId,
       clusterId: this.#clusterId,
@@ -210,8 +232,14 @@ export class BrokerLifecycle {
       flushIntervalMessages,
       ...(this.#directoryId === undefined ? {} : { logDirectoryId: this.#directoryId }),
       ...(machine === undefined ? {} : { machine }),
+      ...(seen === undefined ? {} : { seen }),
     };
-    const { brokerEpoch } = await controller.registerBroker(request, this.#within(left));
+    const response = await controller.registerBroker(request, this.#within(left));
+    if ((await this.#restores?.verify(response, this.incarnationId)) === false) {
+      this.#directoryId = this.incarnationId;
+      return this.#register(deadline);
+    }
+    const { brokerEpoch } = response;
     this.#brokerEpoch = brokerEpoch;
     // As long as this process lives, nothing that it has written is lost: it may say so if it has to register again.
     this.#previousEpoch = brokerEpoch;
@@ -233,9 +261,12 @@ export class BrokerLifecycle {
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
+      ...(this.#restores && { diskGeneration: this.#restores.generation }),
     };
+    this.#restores?.advanceIfDue();
     try {
       const answer = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
+      if (answer.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
       tenants?.heard(answer.fullTenants?.names ?? []);
       if (answer.shouldShutDown) this.#left.resolve();
       this.#watch(request.brokerEpoch);

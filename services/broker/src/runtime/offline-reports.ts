@@ -72,7 +72,8 @@ export class OfflineReports {
     const replicas = sent.map(([{ topicId, partition, log }, leaderEpoch]) => {
       const lost = log.kind === 'offline' ? log.lost : undefined;
       const { fromOffset = -1, toOffset = -1 } = lost ?? {};
-      const offline = { topicId, partition, leaderEpoch };
+      const isRetry = log.kind === 'offline' && log.isRetry === true;
+      const offline = { topicId, partition, leaderEpoch, ...(isRetry && { retry: true }) };
       return lost === undefined ? offline : { ...offline, lost: { fromOffset, toOffset } };
     });
     try {

@@ -58,6 +58,9 @@ export interface ReplicaDriverOptions {
   readonly onFault: (fault: Error) => void;
 }
 
+/** Kinds of failure after which a log can be reopened without an operator. */
+const TRANSIENT_FAILURES: ReadonlySet<unknown> = new Set(['no-space', 'no-resources', 'behind']);
+
 const WEEK_MS = 7 * 24 * 3_600_000;
 
 export class ReplicaDriver {
@@ -307,7 +310,7 @@ export class ReplicaDriver {
       return typeof value === 'number' ? value : undefined;
     };
     const lost = { fromOffset: offset('lostFrom'), toOffset: offset('lostTo') };
-    const isPassing = error.facts?.['kind'] === 'no-space' || error.facts?.['kind'] === 'no-resources';
+    const isPassing = TRANSIENT_FAILURES.has(error.facts?.['kind']);
     this.#turns.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isPassing });
   }
 }

@@ -24,12 +24,16 @@ import { serves } from './broker-standing.js';
 import { checkRegistration } from './broker-registration.js';
 import { Plan, answer } from './decision.js';
 import type { Decision } from './decision.js';
+import { DiskGenerations } from './disk-generations.js';
+import { isRolledBack, skipAhead } from './metadata-rollback.js';
 import { changePartitions, reelect } from './leader-election.js';
 import type { FullReplicas } from './full-replicas.js';
 import type { ControllerSettings } from './settings.js';
 import { configuredAsRegistered } from './topic-rules.js';
 
 export class ClusterControl {
+  readonly #generations = new DiskGenerations();
+
   constructor(
     private readonly settings: ControllerSettings,
     private readonly sessions: BrokerSessions,
@@ -43,20 +47,26 @@ export class ClusterControl {
   ): Decision<internal.RegisterBrokerResponse> {
     checkRegistration(image, request);
     const existing = image.brokers.get(request.brokerId);
+    // Another directory starts its own count.
+    const isSameDisk = existing !== undefined && existing.logDirectoryId === request.logDirectoryId;
+    const diskGeneration = isSameDisk ? this.#generations.of(existing) : undefined;
+    const known = { clusterId: image.clusterId, ...(diskGeneration === undefined ? {} : { diskGeneration }) };
     if (existing !== undefined) {
       // The answer to an earlier attempt was lost.
-      if (isSame(existing, request)) return answer({ brokerEpoch: existing.epoch, clusterId: image.clusterId });
+      if (isSameDisk && isSame(existing, request)) return answer({ brokerEpoch: existing.epoch, ...known });
       this.#refuseDuplicate(existing, request, nowMs);
     }
     const plan = new Plan(image);
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
     const brokerEpoch = plan.nextOffset;
-    const { logDirectoryId, machine } = request;
-    const says = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, machine };
+    const { logDirectoryId, machine, seen } = request;
+    const says = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...says };
     plan.add([{ record: { $case: 'registerBroker', registerBroker } }]);
     if (existing !== undefined) this.#restarted(plan, existing, request);
-    return plan.decide({ brokerEpoch, clusterId: image.clusterId });
+    if (seen === undefined || !isRolledBack(image, brokerId, seen)) return plan.decide({ brokerEpoch, ...known });
+    skipAhead(plan, { brokerId, brokerEpoch }, seen);
+    return plan.decide({ brokerEpoch, ...known, isMetadataOlder: true });
   }
 
   /** Says whether a registration exists; `heartbeat` and others begin with it. */
@@ -82,6 +92,12 @@ export class ClusterControl {
   ): Decision<internal.BrokerHeartbeatResponse> {
     const broker = this.registered(image, request.brokerId, request.brokerEpoch);
     const caughtUp = request.metadataOffset > broker.epoch;
+    this.#generations.heard(broker, request.diskGeneration);
+    if (request.diskGeneration !== undefined && request.metadataOffset > image.offset) {
+      // A deposed controller may be behind a broker too, but cannot commit this record.
+      const response = { caughtUp, fenced: broker.fenced, shouldShutDown: false, isMetadataOlder: true };
+      return this.#recordGeneration(image, broker, response);
+    }
     if (broker.inControlledShutdown && !broker.fenced) return this.#leaving(image, broker, caughtUp, nowMs);
     if (broker.fenced) {
       const shouldShutDown = request.wantShutDown;
@@ -95,6 +111,7 @@ export class ClusterControl {
       return plan.decide({ caughtUp, fenced: true, shouldShutDown: false });
     }
     const response = { caughtUp, fenced: false, shouldShutDown: false };
+    if (this.#generations.isDueForRecord(broker)) return this.#recordGeneration(image, broker, response);
     return this.full.isAnyOf(broker.id) ? this.#handOver(image, broker, response) : answer(response);
   }
 
@@ -132,7 +149,7 @@ export class ClusterControl {
 
   #unfence(image: MetadataImage, broker: BrokerImage): Decision<internal.BrokerHeartbeatResponse> {
     const plan = new Plan(image);
-    plan.add([registrationChange(broker, { fenced: false })]);
+    plan.add([this.#change(broker, { fenced: false })]);
     this.#reelect(
       plan,
       ({ leader, replicas }) => replicas.includes(broker.id) && !serves(plan.image.brokers.get(leader)),
@@ -161,7 +178,7 @@ export class ClusterControl {
     caughtUp: boolean,
   ): Decision<internal.BrokerHeartbeatResponse> {
     const plan = new Plan(image);
-    plan.add([registrationChange(broker, { inControlledShutdown: true })]);
+    plan.add([this.#change(broker, { inControlledShutdown: true })]);
     this.#moveAwayFrom(plan, broker.id);
     const isLast = [...plan.image.brokers.values()].every(({ id, fenced }) => fenced || id === broker.id);
     // Without another broker to take over, there is nothing to wait for.
@@ -192,7 +209,9 @@ export class ClusterControl {
     const { previousBrokerEpoch, logDirectoryId = earlier.logDirectoryId } = request;
     // Registrations of earlier versions have no directory id: take the disk for the same one.
     const hasLostDisk = logDirectoryId !== (earlier.logDirectoryId ?? logDirectoryId);
-    const lost = hasLostDisk ? { lost: { brokerId: id, fromOffset: 0, toOffset: undefined } } : {};
+    // A running broker changes the id when its directory turns out to be an older copy, which has lost only its end.
+    const fromOffset = request.incarnationId === earlier.incarnationId ? undefined : 0;
+    const lost = hasLostDisk ? { lost: { brokerId: id, fromOffset, toOffset: undefined } } : {};
     const asRegistered = configuredAsRegistered(earlier);
     const wasUnclean = previousBrokerEpoch !== earlier.epoch;
     changePartitions(
@@ -214,7 +233,7 @@ export class ClusterControl {
    * the next to be fenced, uncleanly even, though its last in-sync replica is to come back.
    */
   #fence(plan: Plan, ...brokers: readonly BrokerImage[]): void {
-    for (const broker of brokers) plan.add([registrationChange(broker, { fenced: true })]);
+    for (const broker of brokers) plan.add([this.#change(broker, { fenced: true })]);
     this.#moveAwayFrom(plan, ...brokers.map(({ id }) => id));
   }
 
@@ -225,14 +244,26 @@ export class ClusterControl {
   #reelect(plan: Plan, concerns: Parameters<typeof reelect>[2]): void {
     reelect(plan, this.settings.defaults, concerns, this.full);
   }
-}
 
-function registrationChange(
-  { id: brokerId, epoch: brokerEpoch }: BrokerImage,
-  change: { readonly fenced?: boolean; readonly inControlledShutdown?: boolean },
-): internal.MetadataRecord {
-  const brokerRegistrationChange = { brokerId, brokerEpoch, ...change };
-  return { record: { $case: 'brokerRegistrationChange', brokerRegistrationChange } };
+  #recordGeneration<T>(image: MetadataImage, broker: BrokerImage, response: T): Decision<T> {
+    const plan = new Plan(image);
+    plan.add([this.#change(broker, {})]);
+    return plan.decide(response);
+  }
+
+  #change(
+    broker: BrokerImage,
+    change: { readonly fenced?: boolean; readonly inControlledShutdown?: boolean },
+  ): internal.MetadataRecord {
+    const diskGeneration = this.#generations.of(broker);
+    const brokerRegistrationChange = {
+      brokerId: broker.id,
+      brokerEpoch: broker.epoch,
+      ...change,
+      ...(diskGeneration === undefined ? {} : { diskGeneration }),
+    };
+    return { record: { $case: 'brokerRegistrationChange', brokerRegistrationChange } };
+  }
 }
 
 function isSame(existing: BrokerImage, request: internal.RegisterBrokerRequest): boolean {

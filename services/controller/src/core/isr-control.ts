@@ -19,6 +19,7 @@
  * INVALID_REQUEST (too many replicas). Replicas of topics that are gone, or that the broker does not
  * hold any more, are passed over.
  */
+import { NO_LEADER } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
@@ -84,7 +85,10 @@ export function reportOffline(
     // A report that has come twice. One from this epoch is new: the replica has spoken in it since.
     const known = partition.offlineReplicas.includes(broker.id);
     if (known && replica.leaderEpoch < partition.leaderEpoch) continue;
-    const record = elections.change({ topic, number: replica.partition, partition }, offlineEvent(broker, replica));
+    const isRetry = replica.retry === true;
+    if (isRetry && (!known || partition.leader !== NO_LEADER)) continue;
+    const event = isRetry ? { restarted: broker.id } : offlineEvent(broker, replica);
+    const record = elections.change({ topic, number: replica.partition, partition }, event);
     if (record !== undefined) units.push([record]);
   }
   plan.addAll(units);

@@ -71,6 +71,8 @@ export class ElectableChecks {
     member.upTo = endOffset;
     // A rotten log differs from what was written, and the cluster cannot know that before the damaged bytes are read.
     if (truth.mayHaveLost || log.isRotten) return;
+    // Nor can it know of a restore before the broker registers. A replica marked as lost is not elected cleanly.
+    if (log.isRestored || partition.lostReplicas?.some(({ brokerId }) => brokerId === id) === true) return;
     const lacking = truth.firstLacking(log, from);
     if (lacking === undefined) return;
     if (log.wasTaken(lacking) && this.parts.mayLack(id, topicId, number)) {

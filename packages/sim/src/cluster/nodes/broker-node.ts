@@ -7,6 +7,7 @@ import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { Role } from '@barnabas/rpc';
 import type { StoreFactory } from '@barnabas/store';
+import { checkingReadErrors } from '../checks/read-errors.js';
 import type { Surroundings } from '../surroundings.js';
 import { RoleNode } from './role-node.js';
 import type { LifeParts } from './role-node.js';
@@ -63,7 +64,7 @@ export class BrokerNode extends RoleNode {
     const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minFiledBytes: 300 };
     const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);
     const logs = truth.watching(this.id, await openLogManager({ ...options, factory: stores, limits }));
-    this.#logs = plant.logs?.(logs, this.around) ?? logs;
+    this.#logs = checkingReadErrors(plant.logs?.(logs, this.around) ?? logs, this.around);
     return this.#logs;
   }
 }

@@ -2,6 +2,7 @@
 import { createController } from '@barnabas/controller';
 import type { ControllerRuntime } from '@barnabas/controller';
 import type { MetadataImage } from '@barnabas/metadata';
+import type { RaftStatus } from '@barnabas/raft';
 import type { Role } from '@barnabas/rpc';
 import type { Surroundings } from '../surroundings.js';
 import { RoleNode } from './role-node.js';
@@ -17,6 +18,10 @@ export class ControllerNode extends RoleNode {
   /** What it has of the committed metadata log. */
   get image(): MetadataImage | undefined {
     return this.#runtime?.timeline.committed;
+  }
+
+  get status(): RaftStatus | undefined {
+    return this.#runtime?.raft?.status;
   }
 
   get isActive(): boolean {

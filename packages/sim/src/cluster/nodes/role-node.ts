@@ -6,6 +6,7 @@ import { noMetrics } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role } from '@barnabas/rpc';
+import { isTransient } from '../../disk/disk-errors.js';
 import { MountedFactory } from '../../disk/mounted-factory.js';
 import { SimulatedDisk } from '../../disk/simulated-disk.js';
 import { Scope } from '../../kernel/scheduler.js';
@@ -31,9 +32,9 @@ export interface Life {
 /** Said by a role that ends because of its surroundings and not by a fault of its own. */
 const EXCUSES = ['simulated disk', 'simulated connection', 'the store at', 'was stopped', 'registration.timeout'];
 
-/** A full disk takes partitions of a broker offline; everything else there goes on. */
+/** A full disk or a lack of file descriptors takes partitions of a broker offline; everything else there goes on. */
 function mustGoOn(kind: string, { isServing }: Life, text: string): boolean {
-  return kind === 'broker' && isServing && text.includes('is full');
+  return kind === 'broker' && isServing && isTransient(text);
 }
 
 export abstract class RoleNode {
@@ -49,6 +50,8 @@ export abstract class RoleNode {
     protected readonly around: Surroundings,
   ) {
     this.disk = new SimulatedDisk(around.scheduler, around.dice, around.plan.latency);
+    // Eviction loses acknowledged records that were never synced, which the checks excuse only after a power loss.
+    this.disk.evictsPages = around.plan.topics.every(({ isRelaxed }) => !isRelaxed);
     this.host = around.network.host(this.name);
     const { maxDrift } = around.plan;
     this.clock = new MachineClock(around.scheduler, 1 + maxDrift * (2 * around.dice.float() - 1));

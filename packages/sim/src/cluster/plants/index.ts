@@ -1,4 +1,5 @@
 /** All planted bugs of a cluster. */
+import * as inDisks from './disk-plants.js';
 import * as inFaults from './fault-plants.js';
 import * as inEpochs from './epoch-plants.js';
 import {
@@ -17,4 +18,5 @@ export const CLUSTER_PLANTS: readonly ClusterPlant[] = [
   ...Object.values(inMessages),
   ...Object.values(inEpochs),
   ...Object.values(inFaults),
+  ...Object.values(inDisks),
 ];

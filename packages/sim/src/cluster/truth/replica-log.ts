@@ -27,6 +27,8 @@ export class ReplicaLog {
   #isRotten = false;
   /** Records may be taken out of its batches, whose places stay. Set before it holds any. */
   isCompacted = false;
+  /** It was restored from an older copy, and the controller does not know that yet. */
+  isRestored = false;
   /** While the log is being emptied: the offset at which it starts again. */
   beginning: number | undefined;
   /** By print. */
@@ -49,6 +51,16 @@ export class ReplicaLog {
 
   rots(): void {
     this.#isRotten = true;
+  }
+
+  /** Takes over the content of another shadow, as when a disk is copied or restored. */
+  restore(from: ReplicaLog): this {
+    this.#batches = [...from.#batches];
+    this.#startOffset = from.#startOffset;
+    this.#isRotten = from.#isRotten;
+    this.beginning = from.beginning;
+    this.#cuts += 1;
+    return this;
   }
 
   /** How often something of it has gone. */

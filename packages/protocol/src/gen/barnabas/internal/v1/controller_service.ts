@@ -60,7 +60,23 @@ export interface RegisterBrokerRequest {
    * barnabas.machine: where its process runs. Replicas of a partition go to different machines, as far as there
    * are enough. Absent if it cannot say.
    */
-  machine?: string | undefined;
+  machine?:
+    | string
+    | undefined;
+  /** What the broker has seen of the metadata, also in its previous run. Absent if it does not know. */
+  seen?: MetadataSeen | undefined;
+}
+
+/** What a broker has seen of the metadata. A controller that has less was restored from an older copy. */
+export interface MetadataSeen {
+  /** The metadata offset that it had applied, exclusive. */
+  metadataOffset: number;
+  /** The epoch of its own registration, or -1. */
+  brokerEpoch: number;
+  /** The highest leader epoch of any partition. */
+  highestLeaderEpoch: number;
+  /** The first producer id that was not assigned. */
+  nextProducerId: number;
 }
 
 /** It has joined, fenced. */
@@ -69,6 +85,15 @@ export interface RegisterBrokerResponse {
   brokerEpoch: number;
   /** The cluster's id. */
   clusterId: string;
+  /**
+   * The highest generation that this log directory is known to have had. If the directory has a lower one, it is an
+   * older copy: the broker registers again with a new log_directory_id. Absent if none is known.
+   */
+  diskGeneration?:
+    | number
+    | undefined;
+  /** The metadata log lacks records that the broker has seen. Absent: false. */
+  isMetadataOlder?: boolean | undefined;
 }
 
 /** A broker is alive. */
@@ -91,7 +116,11 @@ export interface BrokerHeartbeatRequest {
    * Replicas that take no records, since their disk is full: others lead in their place as far as those in sync
    * have room. Absent: each has room, or the broker cannot say.
    */
-  fullReplicas?: FullReplicas | undefined;
+  fullReplicas?:
+    | FullReplicas
+    | undefined;
+  /** A number that the broker raises on disk every few seconds, before it reports it. Absent if it keeps none. */
+  diskGeneration?: number | undefined;
 }
 
 /** A list that can be absent. */
@@ -139,7 +168,11 @@ export interface BrokerHeartbeatResponse {
     | number
     | undefined;
   /** Tenants that store as much as they may: leaders take no more of their clients' records. Absent: none does. */
-  fullTenants?: TenantNames | undefined;
+  fullTenants?:
+    | TenantNames
+    | undefined;
+  /** The metadata log lacks records that the broker has applied: the broker must restart. Absent: false. */
+  isMetadataOlder?: boolean | undefined;
 }
 
 /** A list that can be absent. */
@@ -350,7 +383,14 @@ export interface OfflineReplica {
   /** As the broker knew it. */
   leaderEpoch: number;
   /** Records of it are lost. Absent: it cannot be used, and may be whole. */
-  lost?: LostRecords | undefined;
+  lost?:
+    | LostRecords
+    | undefined;
+  /**
+   * The failure was transient, and the partition has had no leader since: the replica may be elected again.
+   * Ignored unless leader_epoch is current. Absent: false.
+   */
+  retry?: boolean | undefined;
 }
 
 /** Records that a replica does not have any more. */
@@ -566,6 +606,7 @@ function createBaseRegisterBrokerRequest(): RegisterBrokerRequest {
     flushIntervalMessages: 0,
     logDirectoryId: undefined,
     machine: undefined,
+    seen: undefined,
   };
 }
 
@@ -600,6 +641,9 @@ export const RegisterBrokerRequest = {
     }
     if (message.machine !== undefined) {
       writer.uint32(82).string(message.machine);
+    }
+    if (message.seen !== undefined) {
+      MetadataSeen.encode(message.seen, writer.uint32(90).fork()).ldelim();
     }
     return writer;
   },
@@ -681,6 +725,13 @@ export const RegisterBrokerRequest = {
 
           message.machine = reader.string();
           continue;
+        case 11:
+          if (tag !== 90) {
+            break;
+          }
+
+          message.seen = MetadataSeen.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -705,12 +756,93 @@ export const RegisterBrokerRequest = {
     message.flushIntervalMessages = object.flushIntervalMessages ?? 0;
     message.logDirectoryId = object.logDirectoryId ?? undefined;
     message.machine = object.machine ?? undefined;
+    message.seen = (object.seen !== undefined && object.seen !== null)
+      ? MetadataSeen.fromPartial(object.seen)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseMetadataSeen(): MetadataSeen {
+  return { metadataOffset: 0, brokerEpoch: 0, highestLeaderEpoch: 0, nextProducerId: 0 };
+}
+
+export const MetadataSeen = {
+  encode(message: MetadataSeen, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.metadataOffset !== 0) {
+      writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.brokerEpoch !== 0) {
+      writer.uint32(16).int64(message.brokerEpoch);
+    }
+    if (message.highestLeaderEpoch !== 0) {
+      writer.uint32(24).int32(message.highestLeaderEpoch);
+    }
+    if (message.nextProducerId !== 0) {
+      writer.uint32(32).int64(message.nextProducerId);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MetadataSeen {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMetadataSeen();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.metadataOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.brokerEpoch = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.highestLeaderEpoch = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.nextProducerId = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<MetadataSeen>): MetadataSeen {
+    return MetadataSeen.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MetadataSeen>): MetadataSeen {
+    const message = createBaseMetadataSeen();
+    message.metadataOffset = object.metadataOffset ?? 0;
+    message.brokerEpoch = object.brokerEpoch ?? 0;
+    message.highestLeaderEpoch = object.highestLeaderEpoch ?? 0;
+    message.nextProducerId = object.nextProducerId ?? 0;
     return message;
   },
 };
 
 function createBaseRegisterBrokerResponse(): RegisterBrokerResponse {
-  return { brokerEpoch: 0, clusterId: "" };
+  return { brokerEpoch: 0, clusterId: "", diskGeneration: undefined, isMetadataOlder: undefined };
 }
 
 export const RegisterBrokerResponse = {
@@ -720,6 +852,12 @@ export const RegisterBrokerResponse = {
     }
     if (message.clusterId !== "") {
       writer.uint32(18).string(message.clusterId);
+    }
+    if (message.diskGeneration !== undefined) {
+      writer.uint32(24).int64(message.diskGeneration);
+    }
+    if (message.isMetadataOlder !== undefined) {
+      writer.uint32(32).bool(message.isMetadataOlder);
     }
     return writer;
   },
@@ -745,6 +883,20 @@ export const RegisterBrokerResponse = {
 
           message.clusterId = reader.string();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.diskGeneration = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isMetadataOlder = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -761,6 +913,8 @@ export const RegisterBrokerResponse = {
     const message = createBaseRegisterBrokerResponse();
     message.brokerEpoch = object.brokerEpoch ?? 0;
     message.clusterId = object.clusterId ?? "";
+    message.diskGeneration = object.diskGeneration ?? undefined;
+    message.isMetadataOlder = object.isMetadataOlder ?? undefined;
     return message;
   },
 };
@@ -774,6 +928,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     wantShutDown: false,
     tenants: undefined,
     fullReplicas: undefined,
+    diskGeneration: undefined,
   };
 }
 
@@ -799,6 +954,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.fullReplicas !== undefined) {
       FullReplicas.encode(message.fullReplicas, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.diskGeneration !== undefined) {
+      writer.uint32(64).int64(message.diskGeneration);
     }
     return writer;
   },
@@ -859,6 +1017,13 @@ export const BrokerHeartbeatRequest = {
 
           message.fullReplicas = FullReplicas.decode(reader, reader.uint32());
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.diskGeneration = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -884,6 +1049,7 @@ export const BrokerHeartbeatRequest = {
     message.fullReplicas = (object.fullReplicas !== undefined && object.fullReplicas !== null)
       ? FullReplicas.fromPartial(object.fullReplicas)
       : undefined;
+    message.diskGeneration = object.diskGeneration ?? undefined;
     return message;
   },
 };
@@ -1125,7 +1291,14 @@ export const TenantUsage = {
 };
 
 function createBaseBrokerHeartbeatResponse(): BrokerHeartbeatResponse {
-  return { caughtUp: false, fenced: false, shouldShutDown: false, metadataOffset: undefined, fullTenants: undefined };
+  return {
+    caughtUp: false,
+    fenced: false,
+    shouldShutDown: false,
+    metadataOffset: undefined,
+    fullTenants: undefined,
+    isMetadataOlder: undefined,
+  };
 }
 
 export const BrokerHeartbeatResponse = {
@@ -1144,6 +1317,9 @@ export const BrokerHeartbeatResponse = {
     }
     if (message.fullTenants !== undefined) {
       TenantNames.encode(message.fullTenants, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.isMetadataOlder !== undefined) {
+      writer.uint32(48).bool(message.isMetadataOlder);
     }
     return writer;
   },
@@ -1190,6 +1366,13 @@ export const BrokerHeartbeatResponse = {
 
           message.fullTenants = TenantNames.decode(reader, reader.uint32());
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.isMetadataOlder = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1211,6 +1394,7 @@ export const BrokerHeartbeatResponse = {
     message.fullTenants = (object.fullTenants !== undefined && object.fullTenants !== null)
       ? TenantNames.fromPartial(object.fullTenants)
       : undefined;
+    message.isMetadataOlder = object.isMetadataOlder ?? undefined;
     return message;
   },
 };
@@ -2482,7 +2666,7 @@ export const ReportOfflineReplicasRequest = {
 };
 
 function createBaseOfflineReplica(): OfflineReplica {
-  return { topicId: "", partition: 0, leaderEpoch: 0, lost: undefined };
+  return { topicId: "", partition: 0, leaderEpoch: 0, lost: undefined, retry: undefined };
 }
 
 export const OfflineReplica = {
@@ -2498,6 +2682,9 @@ export const OfflineReplica = {
     }
     if (message.lost !== undefined) {
       LostRecords.encode(message.lost, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.retry !== undefined) {
+      writer.uint32(40).bool(message.retry);
     }
     return writer;
   },
@@ -2537,6 +2724,13 @@ export const OfflineReplica = {
 
           message.lost = LostRecords.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.retry = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2557,6 +2751,7 @@ export const OfflineReplica = {
     message.lost = (object.lost !== undefined && object.lost !== null)
       ? LostRecords.fromPartial(object.lost)
       : undefined;
+    message.retry = object.retry ?? undefined;
     return message;
   },
 };

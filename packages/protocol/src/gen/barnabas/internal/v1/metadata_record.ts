@@ -114,7 +114,11 @@ export interface RegisterBrokerRecord {
     | string
     | undefined;
   /** barnabas.machine: where its process runs. Absent if it has not said. */
-  machine?: string | undefined;
+  machine?:
+    | string
+    | undefined;
+  /** The highest generation that its log directory is known to have had. Absent if it has reported none. */
+  diskGeneration?: number | undefined;
 }
 
 /** What a node supports of a feature (KIP-584). */
@@ -150,7 +154,11 @@ export interface BrokerRegistrationChangeRecord {
     | boolean
     | undefined;
   /** To be emptied: gets no new replicas. Survives a new registration. Absent: unchanged. */
-  decommissioning?: boolean | undefined;
+  decommissioning?:
+    | boolean
+    | undefined;
+  /** The highest generation that its log directory is known to have had. Absent: unchanged. */
+  diskGeneration?: number | undefined;
 }
 
 /** A topic has been created; its partitions follow. */
@@ -287,7 +295,11 @@ export interface PartitionChangeRecord {
     | LostReplicas
     | undefined;
   /** The whole new state as a mirror: from metadata.version 4 on. */
-  mirror?: MirrorPartitionState | undefined;
+  mirror?:
+    | MirrorPartitionState
+    | undefined;
+  /** With `leader`: the new leader epoch, after the log was restored from an older copy. Absent: the next one. */
+  leaderEpoch?: number | undefined;
 }
 
 /** A list that can be absent. */
@@ -779,6 +791,7 @@ function createBaseRegisterBrokerRecord(): RegisterBrokerRecord {
     flushIntervalMessages: 0,
     logDirectoryId: undefined,
     machine: undefined,
+    diskGeneration: undefined,
   };
 }
 
@@ -813,6 +826,9 @@ export const RegisterBrokerRecord = {
     }
     if (message.machine !== undefined) {
       writer.uint32(82).string(message.machine);
+    }
+    if (message.diskGeneration !== undefined) {
+      writer.uint32(88).int64(message.diskGeneration);
     }
     return writer;
   },
@@ -894,6 +910,13 @@ export const RegisterBrokerRecord = {
 
           message.machine = reader.string();
           continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.diskGeneration = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -918,6 +941,7 @@ export const RegisterBrokerRecord = {
     message.flushIntervalMessages = object.flushIntervalMessages ?? 0;
     message.logDirectoryId = object.logDirectoryId ?? undefined;
     message.machine = object.machine ?? undefined;
+    message.diskGeneration = object.diskGeneration ?? undefined;
     return message;
   },
 };
@@ -1052,6 +1076,7 @@ function createBaseBrokerRegistrationChangeRecord(): BrokerRegistrationChangeRec
     fenced: undefined,
     inControlledShutdown: undefined,
     decommissioning: undefined,
+    diskGeneration: undefined,
   };
 }
 
@@ -1071,6 +1096,9 @@ export const BrokerRegistrationChangeRecord = {
     }
     if (message.decommissioning !== undefined) {
       writer.uint32(40).bool(message.decommissioning);
+    }
+    if (message.diskGeneration !== undefined) {
+      writer.uint32(48).int64(message.diskGeneration);
     }
     return writer;
   },
@@ -1117,6 +1145,13 @@ export const BrokerRegistrationChangeRecord = {
 
           message.decommissioning = reader.bool();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.diskGeneration = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1136,6 +1171,7 @@ export const BrokerRegistrationChangeRecord = {
     message.fenced = object.fenced ?? undefined;
     message.inControlledShutdown = object.inControlledShutdown ?? undefined;
     message.decommissioning = object.decommissioning ?? undefined;
+    message.diskGeneration = object.diskGeneration ?? undefined;
     return message;
   },
 };
@@ -1790,6 +1826,7 @@ function createBasePartitionChangeRecord(): PartitionChangeRecord {
     offlineReplicas: undefined,
     lostReplicas: undefined,
     mirror: undefined,
+    leaderEpoch: undefined,
   };
 }
 
@@ -1830,6 +1867,9 @@ export const PartitionChangeRecord = {
     }
     if (message.mirror !== undefined) {
       MirrorPartitionState.encode(message.mirror, writer.uint32(98).fork()).ldelim();
+    }
+    if (message.leaderEpoch !== undefined) {
+      writer.uint32(104).int32(message.leaderEpoch);
     }
     return writer;
   },
@@ -1925,6 +1965,13 @@ export const PartitionChangeRecord = {
 
           message.mirror = MirrorPartitionState.decode(reader, reader.uint32());
           continue;
+        case 13:
+          if (tag !== 104) {
+            break;
+          }
+
+          message.leaderEpoch = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1968,6 +2015,7 @@ export const PartitionChangeRecord = {
     message.mirror = (object.mirror !== undefined && object.mirror !== null)
       ? MirrorPartitionState.fromPartial(object.mirror)
       : undefined;
+    message.leaderEpoch = object.leaderEpoch ?? undefined;
     return message;
   },
 };

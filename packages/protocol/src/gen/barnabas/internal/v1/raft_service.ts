@@ -137,6 +137,11 @@ export interface RaftHeartbeat {
 export interface RaftHeartbeatResponse {
   /** As in the heartbeat. */
   round: number;
+  /**
+   * The follower's log may lack entries that it has acknowledged, as after a restore from an older copy. The
+   * leader discards what it knows about that log and probes it again. Absent: false.
+   */
+  lacksEntries?: boolean | undefined;
 }
 
 /** Names a snapshot. */
@@ -1129,13 +1134,16 @@ export const RaftHeartbeat = {
 };
 
 function createBaseRaftHeartbeatResponse(): RaftHeartbeatResponse {
-  return { round: 0 };
+  return { round: 0, lacksEntries: undefined };
 }
 
 export const RaftHeartbeatResponse = {
   encode(message: RaftHeartbeatResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.round !== 0) {
       writer.uint32(8).int64(message.round);
+    }
+    if (message.lacksEntries !== undefined) {
+      writer.uint32(16).bool(message.lacksEntries);
     }
     return writer;
   },
@@ -1154,6 +1162,13 @@ export const RaftHeartbeatResponse = {
 
           message.round = longToNumber(reader.int64() as Long);
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.lacksEntries = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1169,6 +1184,7 @@ export const RaftHeartbeatResponse = {
   fromPartial(object: DeepPartial<RaftHeartbeatResponse>): RaftHeartbeatResponse {
     const message = createBaseRaftHeartbeatResponse();
     message.round = object.round ?? 0;
+    message.lacksEntries = object.lacksEntries ?? undefined;
     return message;
   },
 };

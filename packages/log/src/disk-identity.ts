@@ -1,0 +1,37 @@
+/**
+ * Tells the current state of a broker's log directories from an older copy of them.
+ *
+ * The broker raises a generation number on all its directories every few seconds and reports it to the controller. A
+ * directory with a lower generation than the controller knows was restored from a copy. With each generation the
+ * broker also stores how far it has seen the metadata, which reveals controllers that were restored from a copy.
+ */
+import type { Checkpoints, DiskMark } from './checkpoints.js';
+
+export class DiskIdentity {
+  #mark: DiskMark | undefined;
+  #highestGeneration: number;
+
+  constructor(private readonly disks: readonly Checkpoints[]) {
+    // A directory without a mark was added since, or has been used only by an earlier release.
+    const marks = disks.flatMap(({ markAtOpen }) => markAtOpen ?? []).sort((a, b) => a.generation - b.generation);
+    this.#mark = marks[0];
+    this.#highestGeneration = marks.at(-1)?.generation ?? 0;
+  }
+
+  /** The latest mark that every directory has on disk; undefined before the first. */
+  get mark(): DiskMark | undefined {
+    return this.#mark;
+  }
+
+  /** Writes the next generation to all directories, durably. One call at a time. */
+  async advance(metadata: DiskMark['metadata']): Promise<void> {
+    const mark = { generation: ++this.#highestGeneration, metadata };
+    await Promise.all(this.disks.map((disk) => disk.writeMark(mark)));
+    this.#mark = mark;
+  }
+
+  /** Gives the directories a new id, durably, so that the controller no longer counts on what they held. */
+  async replaceId(id: string): Promise<void> {
+    await Promise.all(this.disks.map((disk) => disk.replaceId(id)));
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Detects that this broker's disk, or the controllers' metadata log, was restored from an older copy.
+ *
+ * Owns: when the disk generation advances, and what the broker does about an outdated disk. A generation is reported
+ * only once it is on disk, so the controller can know a higher one than the disk only if the disk was rolled back.
+ * Protocol: docs/protocols/replication.md, "Restored disks".
+ */
+import type { Clock, Logger } from '@barnabas/common';
+import type { DiskIdentity } from '@barnabas/log';
+import type { MetadataImage } from '@barnabas/metadata';
+import { BarnabasError } from '@barnabas/protocol';
+import type { internal } from '@barnabas/protocol';
+
+/** A copy of a running broker's disk is recognized once it is about this old. */
+const GENERATION_INTERVAL_MS = 5_000;
+
+export interface RestoreDetectorOptions {
+  readonly disk: Pick<DiskIdentity, 'mark' | 'advance' | 'replaceId'>;
+  readonly nodeId: number;
+  readonly image: () => MetadataImage;
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly logger: Logger;
+}
+
+export class RestoreDetector {
+  /** The generation must not advance before the disk has been compared with what the controller knows. */
+  #isVerified = false;
+  #advancing: Promise<void> | undefined;
+  #advancedAtMs = -Infinity;
+  #isFailing = false;
+
+  constructor(private readonly options: RestoreDetectorOptions) {}
+
+  get generation(): number {
+    return this.options.disk.mark?.generation ?? 0;
+  }
+
+  /** How far this broker has seen the metadata: in its previous run until it has registered, then in this one. */
+  get seen(): internal.MetadataSeen | undefined {
+    return this.#isVerified ? this.#seenNow() : this.options.disk.mark?.metadata;
+  }
+
+  /**
+   * Takes the response to a registration. If the disk is outdated, gives it `newId` and returns false: the broker must
+   * register again with that id.
+   */
+  async verify(
+    { diskGeneration = 0, isMetadataOlder }: internal.RegisterBrokerResponse,
+    newId: string,
+  ): Promise<boolean> {
+    const { disk, logger } = this.options;
+    if (this.#isVerified) {
+      if (isMetadataOlder === true) throw metadataRolledBack();
+      return true;
+    }
+    if (isMetadataOlder === true) {
+      logger.error(
+        'The metadata log is older than this broker: the controllers were restored from a copy or lost entries',
+        {
+          seenOffset: disk.mark?.metadata.metadataOffset,
+          action: 'restart all other brokers and gateways, repeat the lost changes, and run "barnabas verify-replicas"',
+        },
+      );
+    }
+    if (diskGeneration > this.generation) {
+      logger.error('The log directory is an older copy: its replicas no longer count as in sync', {
+        generation: this.generation,
+        expectedGeneration: diskGeneration,
+        action:
+          'none if other replicas are in sync; "barnabas topics describe --unavailable" lists those that wait for you',
+      });
+      await disk.replaceId(newId);
+      return false;
+    }
+    this.#isVerified = true;
+    await this.advance();
+    return true;
+  }
+
+  advanceIfDue(): void {
+    if (this.options.clock.monotonic() - this.#advancedAtMs >= GENERATION_INTERVAL_MS) void this.advance();
+  }
+
+  /** Never rejects: if the write fails, the previous generation is still true. */
+  advance(): Promise<void> {
+    if (!this.#isVerified) return Promise.resolve();
+    this.#advancing ??= this.#advance().finally(() => (this.#advancing = undefined));
+    return this.#advancing;
+  }
+
+  async #advance(): Promise<void> {
+    const { disk, clock, logger } = this.options;
+    this.#advancedAtMs = clock.monotonic();
+    try {
+      await disk.advance(this.#seenNow());
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) logger.warn('Failed to write the disk generation', { error, action: 'check the disk' });
+      this.#isFailing = true;
+    }
+  }
+
+  #seenNow(): internal.MetadataSeen {
+    const { offset: metadataOffset, nextProducerId, brokers, topics } = this.options.image();
+    let highestLeaderEpoch = 0;
+    for (const { partitions } of topics.values()) {
+      for (const { leaderEpoch } of partitions) highestLeaderEpoch = Math.max(highestLeaderEpoch, leaderEpoch);
+    }
+    const brokerEpoch = brokers.get(this.options.nodeId)?.epoch ?? -1;
+    return { metadataOffset, brokerEpoch, highestLeaderEpoch, nextProducerId };
+  }
+}
+
+/** A running broker cannot take metadata back. */
+export function metadataRolledBack(): BarnabasError {
+  return new BarnabasError(
+    'INVALID_REGISTRATION',
+    'the metadata log is older than what this broker has applied: the controllers were restored from a copy or lost entries. Restart all brokers and gateways',
+  );
+}

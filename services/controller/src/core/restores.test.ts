@@ -1,0 +1,82 @@
+/** What the controller does for brokers whose disks were restored, and when it was restored itself. */
+import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
+import { reportOffline } from './isr-control.js';
+
+let core: CoreCluster;
+const again = (logDirectoryId = 'one') => core.register(core.registration(1, { logDirectoryId }));
+
+beforeEach(() => {
+  core = new CoreCluster();
+  core.join(1, { logDirectoryId: 'one' });
+  core.writeTopic('a', [1]);
+});
+
+describe('the disk generation of a broker', () => {
+  test('is returned to every later registration of the same directory, and not to another', () => {
+    core.heartbeat(1, { diskGeneration: 7 });
+    expect([again(), again()]).toMatchObject([{ diskGeneration: 7 }, { diskGeneration: 7 }]);
+    expect(again('two').diskGeneration).toBeUndefined();
+  });
+
+  test('reaches the metadata log when the broker is fenced, and every 60 generations', () => {
+    const { offset } = core.image;
+    core.heartbeat(1, { diskGeneration: 59 });
+    expect(core.image.offset).toBe(offset);
+    core.heartbeat(1, { diskGeneration: 60 });
+    expect(core.broker(1).diskGeneration).toBe(60);
+    core.heartbeat(1, { diskGeneration: 61 });
+    core.now += SESSION_TIMEOUT_MS;
+    core.expire();
+    expect(core.broker(1)).toMatchObject({ fenced: true, diskGeneration: 61 });
+  });
+
+  test('a process that changes its directory id has lost an unknown part of its replicas', () => {
+    const request = core.registration(1, { logDirectoryId: 'one' });
+    core.register(request);
+    core.register({ ...request, logDirectoryId: 'two' });
+    expect(core.partition('a', 0)).toMatchObject({ lostReplicas: [{ brokerId: 1, fromOffset: undefined }] });
+  });
+});
+
+describe('a metadata log', () => {
+  const seenNow = () => ({
+    metadataOffset: core.image.offset,
+    brokerEpoch: core.broker(1).epoch,
+    highestLeaderEpoch: 40,
+    nextProducerId: core.image.nextProducerId,
+  });
+
+  test('that has everything a broker has seen is left alone', () => {
+    expect(core.register(core.registration(1, { seen: seenNow() })).isMetadataOlder).toBeUndefined();
+    expect(core.partition('a', 0).leaderEpoch).toBe(1);
+  });
+
+  test.each(['metadataOffset', 'brokerEpoch', 'nextProducerId'] as const)(
+    'that lacks a %s that a broker has seen skips leader epochs and producer ids',
+    (field) => {
+      const seen = seenNow();
+      seen[field] += 1;
+      expect(core.register(core.registration(1, { seen })).isMetadataOlder).toBe(true);
+      expect(core.partition('a', 0).leaderEpoch).toBeGreaterThan(40);
+      expect(core.image.nextProducerId).toBeGreaterThan(seen.nextProducerId);
+    },
+  );
+
+  test('that is behind a running broker says so only together with a record, which a deposed controller cannot commit', () => {
+    const { offset } = core.image;
+    expect(core.heartbeat(1, { diskGeneration: 1, metadataOffset: offset + 5 }).isMetadataOlder).toBe(true);
+    expect(core.image.offset).toBe(offset + 1);
+  });
+});
+
+test('the last replica is elected again when it retries after a transient failure, in the current leader epoch only', () => {
+  const retry = (leaderEpoch: number) => {
+    const replicas = [{ topicId: 'id of a', partition: 0, leaderEpoch, retry: true }];
+    core.run(reportOffline(core.image, core.broker(1), replicas, core.settings.defaults));
+    return core.partition('a', 0);
+  };
+  core.reportOffline(1, 'a');
+  expect(retry(0)).toMatchObject({ leader: -1, offlineReplicas: [1] });
+  expect(retry(1)).toMatchObject({ leader: 1, leaderEpoch: 2, offlineReplicas: [] });
+  expect(retry(2)).toMatchObject({ leader: 1, leaderEpoch: 2 });
+});
