@@ -1,0 +1,69 @@
+/** Injected bugs in the journal's write path. The invariants are those of packages/store/src/journal. */
+import type { JournalFiles, KeyValueStore, StoreFactory } from '@barnabas/store';
+import { unsynced } from '../../disk/faulty-stores.js';
+import { withOverrides } from '../../kernel/overrides.js';
+import type { Plant } from './plant.js';
+
+const LOSS = ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'audit', 'fault', 'progress'];
+
+function withJournalFiles(files: StoreFactory, change: (journal: JournalFiles) => Partial<JournalFiles>): StoreFactory {
+  return withOverrides(files, {
+    journalFiles: (directory) => {
+      const journal = files.journalFiles?.(directory);
+      return journal && withOverrides(journal, change(journal));
+    },
+  });
+}
+
+/** J1. */
+export const acknowledgeBeforeJournalSync: Plant = {
+  name: 'acknowledge-before-journal-sync',
+  says: 'a write to the journal is reported as synced, but reaches the disk only with the next one',
+  caughtBy: LOSS,
+  needs: ['powerLoss'],
+  files: (files) =>
+    withJournalFiles(files, (journal) => ({
+      create: async (name) => {
+        const file = await journal.create(name);
+        let held = Buffer.alloc(0);
+        const append = (bytes: Buffer): Promise<void> => {
+          const previous = held;
+          held = Buffer.from(bytes);
+          return file.append(previous);
+        };
+        return { append, close: () => file.append(held).then(() => file.close()) };
+      },
+    })),
+};
+
+/** J3. */
+export const replayOnlyLastJournalFile: Plant = {
+  name: 'replay-only-last-journal-file',
+  says: 'recovery ignores all files of the journal but the newest',
+  caughtBy: LOSS,
+  needs: ['kill'],
+  files: (files) =>
+    withJournalFiles(files, (journal) => ({
+      read: async (name) => {
+        const newest = (await journal.list()).filter((each) => /^\d+$/.test(each)).at(-1);
+        return name === newest ? journal.read(name) : Buffer.alloc(0);
+      },
+    })),
+};
+
+/** JS1. */
+export const settleBeforeSync: Plant = {
+  name: 'settle-before-sync',
+  says: 'the journal releases batches that a flush has written but not synced',
+  caughtBy: LOSS,
+  needs: ['powerLoss'],
+  files: (files) =>
+    withOverrides(files, {
+      open: async (location, options): Promise<KeyValueStore> => {
+        const store = await files.open(location, options);
+        // Only flushes and direct appends ask for this kind of sync.
+        const loose = unsynced(store, () => true);
+        return withOverrides(store, { write: (puts, how) => (how.sync === 'this' ? loose : store).write(puts, how) });
+      },
+    }),
+};
