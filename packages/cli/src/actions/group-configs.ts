@@ -7,6 +7,7 @@ import type { AlterConfigOp } from '@barnabas/client';
 import { groupConfig } from '@barnabas/metadata';
 import { BarnabasError, isShareReset } from '@barnabas/protocol';
 import { SHARE_GROUP_FIELDS as FIELDS } from '@barnabas/state/share-groups';
+import { humanValue } from '@barnabas/common/text';
 import type { CommandContext } from '../command-context.js';
 import { UsageError } from '../errors.js';
 
@@ -44,8 +45,13 @@ export async function describeGroup(
   else if (entries.length === 0) {
     context.note(`nothing is set for group ${groupId}: see defaults with --all`);
   } else {
-    const rows = entries.map(({ key, value, isSet }) => [key, value, isSet ? 'group' : 'consumers or default']);
-    context.output.table(['key', 'value', 'source'], rows);
+    const rows = entries.map(({ key, value, isSet }) => [
+      key,
+      value,
+      isSet ? 'group' : 'consumers or default',
+      humanValue(key, value) ?? '',
+    ]);
+    context.output.table(['key', 'value', 'source', ''], rows);
   }
   return undefined;
 }

@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
-const topics = async () => ((await cli.json(['topics', 'list'])) as { name: string }[]).map(({ name }) => name);
+const topics = async () => ((await cli.json(['topics', 'list', '.*'])) as { name: string }[]).map(({ name }) => name);
 
 test('describe shows the topics of an application and their lag', async () => {
   expect(await cli.json(['streams', 'describe', 'app'])).toEqual({
