@@ -47,6 +47,8 @@ export interface SchemaLanguage<Parsed extends ParsedSchema = ParsedSchema> {
   parse(source: SchemaSource, isNew: boolean): Parsed;
   /** Why records written by `writer` cannot all be read by `reader`; each says where. Empty: they can. */
   problems(reader: Parsed, writer: Parsed, names: SideNames): readonly string[];
+  /** Whether `given` is the form in which clients send `stored`, although their canonical texts differ. */
+  isFormOf?(given: Parsed, stored: Parsed): boolean;
 }
 
 /** The numbers that Confluent's registry has for what can go wrong. */
@@ -69,6 +71,7 @@ export const REGISTRY_CODES = {
   referenceExists: 42206,
   invalidSubject: 42208,
   schemaTooLarge: 42209,
+  invalidRuleSet: 42210,
 } as const;
 
 const ERROR_NAMES = {

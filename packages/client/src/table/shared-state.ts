@@ -34,6 +34,7 @@ export interface SharedStateParts<S extends StateOfRecords> {
   readonly onChange?: (state: S) => void;
 }
 
+const CATCH_UP_MS = 2_000;
 const TIMEOUT_MS = 30_000;
 const PRODUCER_OPTIONS = {
   lingerMs: 0,
@@ -69,11 +70,20 @@ export class SharedState<S extends StateOfRecords> {
   }
 
   /**
-   * As `change`, for what is mostly there already: where nothing is to be appended by what is in memory, that is the answer.
-   * Each producer registers its schema when it starts, for example, and they start together.
+   * As `change`, for requests that rarely append anything, and therefore need not wait for each other. Every producer
+   * registers its schema when it starts, for example. The state is brought up to date first, since another process may just
+   * have deleted what is asked for. While the topic's leader is unreachable, the state in memory is used.
    */
   async ensure<T>(decide: (state: S) => StateDecision<T>): Promise<T> {
     const followed = await this.#follow();
+    await new Promise<void>((resolve) => {
+      const timer = this.#parts.router.environment.timers.after(CATCH_UP_MS, resolve);
+      const done = (): void => {
+        timer.cancel();
+        resolve();
+      };
+      (followed?.current() ?? Promise.resolve()).then(done, done);
+    });
     try {
       const { records, answer } = decide(followed?.state ?? this.#parts.empty());
       if (records.length === 0) return answer;

@@ -1,10 +1,11 @@
 /**
- * Whether records of one Avro schema can be read by another, after "Schema Resolution" of Avro's specification. Apache
- * Avro's own SchemaCompatibility gives the same verdicts. avsc's resolvers do too, for most schemas, but do not say which
- * field is in the way.
+ * Checks whether one Avro schema can read the records of another, by "Schema Resolution" in Avro's specification. avsc's
+ * resolvers agree for most schemas, but do not name the field at fault. Changes of logical types that would silently
+ * change values, such as another scale or time unit, are incompatible too.
  */
 import type { SideNames } from '../schema.js';
-import type { AvroEnum, AvroRecord, AvroType } from './avro-model.js';
+import { TIME_TYPES } from './avro-model.js';
+import type { AvroEnum, AvroRecord, AvroType, LogicalType } from './avro-model.js';
 
 const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
   int: ['long', 'float', 'double'],
@@ -32,6 +33,12 @@ class Comparison {
     const differ = () => [
       `${place(path)} is ${described(reader)} in ${this.names.reader} and ${described(writer)} in ${this.names.writer}`,
     ];
+    const [read, written] = [reader.logicalType, writer.logicalType];
+    if (read !== undefined && written !== undefined && !keepsValues(read, written)) {
+      return [
+        `${place(path)} is ${logicalName(read)} in ${this.names.reader} and ${logicalName(written)} in ${this.names.writer}`,
+      ];
+    }
     if (reader.kind === 'array' && writer.kind === 'array') {
       return this.compare(reader.items, writer.items, `${path}[]`);
     }
@@ -94,6 +101,16 @@ class Comparison {
     ];
   }
 }
+
+/** A decimal may gain precision, which changes no value. */
+function keepsValues(reader: LogicalType, writer: LogicalType): boolean {
+  if (reader.name !== 'decimal')
+    return writer.name !== 'decimal' && TIME_TYPES[reader.name][1] === TIME_TYPES[writer.name][1];
+  return writer.name === 'decimal' && reader.scale === writer.scale && reader.precision >= writer.precision;
+}
+
+const logicalName = (type: LogicalType): string =>
+  type.name === 'decimal' ? `decimal(${type.precision}, ${type.scale})` : type.name;
 
 /** Namespaces do not count. */
 function isSameName(

@@ -4,6 +4,7 @@
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { ParsedSchema, SchemaSource } from '../schema.js';
+import { inlineReferences } from './avro-resolved.js';
 
 export const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const;
 export type Primitive = (typeof PRIMITIVES)[number];
@@ -33,7 +34,25 @@ export interface AvroEnum extends Named {
   readonly hasDefault: boolean;
 }
 
-export type AvroType =
+/** A logical type whose parameters decide what a stored number means. */
+export type LogicalType =
+  | { readonly name: 'decimal'; readonly precision: number; readonly scale: number }
+  | { readonly name: keyof typeof TIME_TYPES };
+
+/** The underlying type and the meaning of each. Local and UTC timestamps of one unit read each other. */
+export const TIME_TYPES = {
+  date: ['int', 'days'],
+  'time-millis': ['int', 'time of day in ms'],
+  'time-micros': ['long', 'time of day in µs'],
+  'timestamp-millis': ['long', 'ms'],
+  'timestamp-micros': ['long', 'µs'],
+  'timestamp-nanos': ['long', 'ns'],
+  'local-timestamp-millis': ['long', 'ms'],
+  'local-timestamp-micros': ['long', 'µs'],
+  'local-timestamp-nanos': ['long', 'ns'],
+} as const;
+
+export type AvroType = { readonly logicalType?: LogicalType | undefined } & (
   | { readonly kind: Exclude<Primitive, 'int' | 'long' | 'bytes'> }
   /** Of logical types that count from 1970 on: how many milliseconds one is. */
   | { readonly kind: 'int' | 'long'; readonly unitMs?: number | undefined }
@@ -44,26 +63,54 @@ export type AvroType =
   | (Named & { readonly kind: 'fixed'; readonly size: number })
   | { readonly kind: 'array'; readonly items: AvroType }
   | { readonly kind: 'map'; readonly values: AvroType }
-  | { readonly kind: 'union'; readonly branches: readonly AvroType[] };
+  | { readonly kind: 'union'; readonly branches: readonly AvroType[] }
+);
 
 export interface AvroSchema extends ParsedSchema {
   readonly type: AvroType;
+  /** The same schema without references. */
+  resolved(): ParsedSchema;
 }
 
 /** Throws an Error that says what is wrong. */
 export function parseAvro({ text, references }: SchemaSource, isNew: boolean): AvroSchema {
   const reader = new Reader(isNew);
-  for (const reference of references) reader.read(jsonOf(reference.text), '');
+  const referenced = references.map((reference) => reader.read(jsonOf(reference.text), '').canonical);
   const json = jsonOf(text);
   const { type, canonical } = reader.read(json, '');
-  return { text: stringifyJson(json), canonical: stringifyJson(canonical), type };
+  const parsed = { text: stringifyJson(json), canonical: stringifyJson(canonical) };
+  let resolved: ParsedSchema | undefined = references.length === 0 ? parsed : undefined;
+  const resolve = (): ParsedSchema => {
+    const inlined = inlineReferences(canonical, referenced);
+    return { text: stringifyJson(inlined), canonical: stringifyJson(new Reader(false).read(inlined, '').canonical) };
+  };
+  return { ...parsed, type, resolved: () => (resolved ??= resolve()) };
+}
+
+/** Avro's own parser accepts comments as in Java. */
+function withoutComments(text: string): string {
+  const parts: string[] = [];
+  let copied = 0;
+  for (let at = 0; at < text.length; at++) {
+    if (text[at] === '"') {
+      for (at++; at < text.length && text[at] !== '"'; at++) if (text[at] === '\\') at++;
+    } else if (text[at] === '/' && (text[at + 1] === '/' || text[at + 1] === '*')) {
+      const closing = text[at + 1] === '/' ? '\n' : '*/';
+      const end = text.indexOf(closing, at + 2);
+      if (end < 0 && closing === '*/') throw new Error('a comment is not closed');
+      parts.push(text.slice(copied, at));
+      copied = end < 0 ? text.length : end + closing.length;
+      at = copied - 1;
+    }
+  }
+  return [...parts, text.slice(copied)].join(' ');
 }
 
 /** A schema that is a name may stand without quotes. */
 function jsonOf(text: string): unknown {
   if (/^\s*[A-Za-z_][\w.]*\s*$/.test(text)) return text.trim();
   try {
-    return parseJson(text);
+    return parseJson(withoutComments(text));
   } catch (error) {
     throw new Error(`it is no JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
@@ -114,7 +161,10 @@ class Reader {
     }
     const known = this.read(type, namespace);
     if (Object.keys(json).length === 1) return known;
-    return { type: { ...known.type, ...logical(json) }, canonical: sorted({ ...json, type: known.canonical }) };
+    return {
+      type: { ...known.type, ...logical(json), ...logicalTypeOf(json) },
+      canonical: sorted({ ...json, type: known.canonical }),
+    };
   }
 
   #find(name: string, namespace: string): readonly [string, AvroType] {
@@ -155,7 +205,7 @@ class Reader {
       if (typeof size !== 'number' || !Number.isInteger(size) || size < 0) {
         throw new Error(`${name} has no size, which must be a whole number`);
       }
-      return this.#remember({ kind, name, aliases, size }, sorted(written));
+      return this.#remember({ kind, name, aliases, size, ...logicalTypeOf(json) }, sorted(written));
     }
     if (kind === 'enum') {
       const symbols = namesOf(json['symbols'], `the symbols of ${name}`, true);
@@ -232,6 +282,17 @@ function logical({ type, logicalType, scale = 0 }: JsonObject): { readonly unitM
   if (type === 'bytes' && logicalType === 'decimal' && typeof scale === 'number' && scale >= 0) return { scale };
   const unitMs = UNITS[String(logicalType)];
   return unitMs !== undefined && (type === 'int' || type === 'long') ? { unitMs } : {};
+}
+
+/** Avro ignores a logical type that is unknown, or invalid for its underlying type. */
+function logicalTypeOf({ type, logicalType: name, precision, scale = 0 }: JsonObject): { logicalType?: LogicalType } {
+  if (name === 'decimal') {
+    const isValid = typeof precision === 'number' && typeof scale === 'number' && scale >= 0 && precision > 0;
+    return isValid && (type === 'bytes' || type === 'fixed') ? { logicalType: { name, precision, scale } } : {};
+  }
+  if (typeof name !== 'string' || !Object.hasOwn(TIME_TYPES, name)) return {};
+  const time = name as keyof typeof TIME_TYPES;
+  return TIME_TYPES[time][0] === type ? { logicalType: { name: time } } : {};
 }
 
 /** As JSON; bytes are texts. Of a union, a value of any branch. */

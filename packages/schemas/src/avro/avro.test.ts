@@ -153,3 +153,37 @@ test('whatever text comes, it is read or refused with an error', () => {
     { seed: 2, numRuns: 1_000 },
   );
 });
+
+const decimal = (precision: number, scale: number, more: object = { type: 'bytes' }) => ({
+  ...more,
+  logicalType: 'decimal',
+  precision,
+  scale,
+});
+const fixed = { type: 'fixed', name: 'F', size: 8 };
+const long = (logicalType: string) => ({ type: 'long', logicalType });
+test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
+  [decimal(10, 3), decimal(10, 2), false],
+  [decimal(9, 2), decimal(10, 2), false],
+  [decimal(12, 2), decimal(10, 2), true],
+  [decimal(10, 3, fixed), decimal(10, 2, fixed), false],
+  [['null', decimal(10, 3)], ['null', decimal(10, 2)], false],
+  ['bytes', decimal(10, 2), true],
+  [long('timestamp-micros'), long('timestamp-millis'), false],
+  [long('timestamp-millis'), { type: 'int', logicalType: 'date' }, false],
+  [long('local-timestamp-millis'), long('timestamp-millis'), true],
+  [long('timestamp-millis'), 'long', true],
+  [long('unknown'), long('timestamp-millis'), true],
+])('logical types: %j reads %j: %s', (reader, writer, isCompatible) => {
+  expect(avro.problems(parse(of(reader)), parse(of(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
+});
+
+test('comments are ignored, except inside of strings', () => {
+  const text = fc.string({ unit: fc.constantFrom('/', '*', '"', '\\', 'a') });
+  const check = fc.property(text, text, (doc, comment) => {
+    const [plain, block] = [JSON.stringify(of('int', { doc })), comment.replaceAll('/', '')];
+    expect(parse(`// ${comment}\n{/*${block}*/${plain.slice(1)}//${comment}`).text).toBe(plain);
+  });
+  fc.assert(check, { seed: 1 });
+  expect(() => parse('"int" /* open')).toThrow('a comment is not closed');
+});

@@ -8,9 +8,16 @@ import type { ProtoFile, Types } from './proto-file.js';
 import { checkProto } from './proto-rules.js';
 import { printProto } from './proto-text.js';
 
-export interface ProtoSchema extends ParsedSchema, ProtoSide {}
+export interface ProtoSchema extends ParsedSchema, ProtoSide {
+  readonly isDescriptor: boolean;
+}
 
-export const protobuf: SchemaLanguage<ProtoSchema> = { parse: parseProto, problems: protoProblems };
+export const protobuf: SchemaLanguage<ProtoSchema> = {
+  parse: parseProto,
+  problems: protoProblems,
+  // Only the printed parts of a descriptor are read.
+  isFormOf: (given, stored) => given.isDescriptor && given.canonical === printProto(stored.file),
+};
 
 /** Some clients send a FileDescriptorProto in base64, which has none of the signs that a text needs. */
 const BASE64 = /^[A-Za-z0-9+/\s]+=*\s*$/;
@@ -25,13 +32,14 @@ function parseProto({ text, references }: SchemaSource, isNew: boolean): ProtoSc
   const isComplete = isNew && !files.includes(undefined);
   const file = withFullNames(given, types, isComplete);
   if (isNew) checkProto(file, types);
-  const canonical = printProto(file);
+  const printed = printProto(file);
+  const canonical = printed + (given.unprinted ?? '');
   // Fields of imported messages are compared too, so they need full names as well.
   const all = new Map(
     [file, ...files].flatMap((one) => (one === undefined ? [] : [...typesIn(withFullNames(one, types, false))])),
   );
   const packages = [file, ...files].flatMap((one) => (one === undefined ? [] : [one.package]));
-  return { text: isDescriptor ? canonical : text, canonical, file, types: all, packages };
+  return { text: isDescriptor ? printed : text, canonical, isDescriptor, file, types: all, packages };
 }
 
 /** All that a file imports, also through others; undefined: what compilers bring and is not known here. */

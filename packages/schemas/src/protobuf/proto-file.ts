@@ -58,6 +58,8 @@ export interface ProtoFile {
   readonly enums: readonly ProtoEnum[];
   readonly services: readonly { readonly name: string; readonly methods: readonly ProtoMethod[] }[];
   readonly options: Options;
+  /** Of a text: what it declares beyond the other members, such as options of enum values. Empty: nothing. */
+  readonly unprinted?: string;
 }
 
 /** Files that schemas import without a reference. Those of Google are in protobufjs. */
@@ -98,7 +100,23 @@ export function readProtoText(text: string): ProtoFile {
     ...typesOf(own, syntax === 'proto2'),
     services: own.filter((one): one is Service => one.constructor.name === 'Service').map(serviceOf),
     options: space?.options ?? {},
+    unprinted: unprintedOf(root).sort().join('\n'),
   };
+}
+
+/** A version that changes only one of these is a new version all the same. */
+function unprintedOf(object: ReflectionObject): string[] {
+  const { valuesOptions = {}, reserved = [] } = object.constructor.name === 'Enum' ? (object as Enum) : {};
+  const { nestedArray = [], fieldsArray = [], oneofsArray = [], methodsArray = [] } = object as Partial<Type & Service>;
+  const { extend, id, type } = object as Partial<Field>;
+  // `options` has only the last value of a repeated custom option, such as the tags of a field.
+  const isPrinted = !['Service', 'Method', 'OneOf'].includes(object.constructor.name);
+  const options = (object.parsedOptions ?? []).filter((one) => !isPrinted || Object.keys(one)[0]?.startsWith('('));
+  const facts = [...options, ...Object.entries(valuesOptions), ...reserved, ...(extend ? [[extend, id, type]] : [])];
+  return [
+    ...(facts.length === 0 ? [] : [`${object.fullName} ${JSON.stringify(facts)}`]),
+    ...[...nestedArray, ...fieldsArray, ...oneofsArray, ...methodsArray].flatMap(unprintedOf),
+  ];
 }
 
 function typesOf(nested: readonly ReflectionObject[], isProto2: boolean): Pick<ProtoFile, 'messages' | 'enums'> {

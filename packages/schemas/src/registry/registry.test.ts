@@ -1,10 +1,15 @@
 /** The registry: a topic as Confluent's writes it, the rules of requests, and nodes that write at once. */
+import type { StateDecision } from '@barnabas/client';
 import { Harness } from '@barnabas/client/testing';
 import { BarnabasError } from '@barnabas/protocol';
-import { check, configure, lookup, register, remove, versionOf } from './decisions.js';
-import type { Decision, Registration } from './decisions.js';
+import { remove } from './deletion.js';
+import { schemaRecord } from './records.js';
+import { check, lookup, register } from './registration.js';
+import type { Registration } from './registration.js';
 import { SchemaRegistry } from './schema-registry.js';
+import { configure } from './settings.js';
 import { RegistryState } from './state.js';
+import { versionOf } from './subjects.js';
 
 const recordOf = (...names: readonly string[]) =>
   JSON.stringify({ type: 'record', name: 'R', fields: names.map((name) => ({ name, type: 'int' })) });
@@ -17,7 +22,7 @@ const schema = (text: string, more: Partial<Registration> = {}): Registration =>
 });
 
 /** What a decision appends is applied at once. */
-function apply<T>(state: RegistryState, { records, answer }: Decision<T>): T {
+function apply<T>(state: RegistryState, { records, answer }: StateDecision<T>): T {
   for (const { key, value } of records) state.apply(Buffer.from(key), value === null ? null : Buffer.from(value));
   return answer;
 }
@@ -84,7 +89,7 @@ describe('a topic of Confluent’s registry', () => {
   });
 
   test('a setting is changed under the key that it has', () => {
-    const { records } = configure(state, 'config', undefined, 'NONE');
+    const { records } = configure(state, undefined, { compatibility: 'NONE' });
     expect(records).toEqual([
       { key: '{"keytype":"CONFIG","subject":null,"magic":0}', value: '{"compatibilityLevel":"NONE"}' },
     ]);
@@ -108,7 +113,7 @@ test('a schema is registered once, and has one id under all subjects', () => {
   expect(registered(state, schema(recordOf(), { subject: 'other' }))).toMatchObject({ id: 1, version: 1 });
   expect(codeOf(() => register(state, schema(recordOf('a'))))).toBe(409);
   expect(check(state, 's', schema(recordOf('a')), undefined)).toHaveLength(1);
-  apply(state, configure(state, 'config', 's', 'forward'));
+  apply(state, configure(state, 's', { compatibility: 'forward' }));
   expect(registered(state, schema(recordOf('a')))).toMatchObject({ id: 2, version: 2 });
   expect(lookup(state, 's', schema(recordOf('a')), false)).toMatchObject({ id: 2 });
   expect(codeOf(() => lookup(state, 's', schema(recordOf('b')), false))).toBe(40403);
@@ -120,9 +125,9 @@ test.each([
   ['NONE', undefined],
 ])('%s compares with the right versions', (level, code) => {
   const state = new RegistryState();
-  apply(state, configure(state, 'config', undefined, 'NONE'));
+  apply(state, configure(state, undefined, { compatibility: 'NONE' }));
   for (const text of ['"string"', '"int"']) registered(state, schema(text));
-  apply(state, configure(state, 'config', undefined, level));
+  apply(state, configure(state, undefined, { compatibility: level }));
   expect(codeOf(() => register(state, schema('"long"')))).toBe(code);
 });
 
@@ -163,17 +168,140 @@ test('references are resolved, and hold what they refer to', () => {
 
 test('modes', () => {
   const state = new RegistryState();
-  apply(state, configure(state, 'mode', undefined, 'READONLY'));
+  apply(state, configure(state, undefined, { mode: 'READONLY' }));
   expect(codeOf(() => register(state, schema('"int"')))).toBe(42205);
-  apply(state, configure(state, 'mode', 's', 'IMPORT'));
+  apply(state, configure(state, 's', { mode: 'IMPORT' }));
   expect(codeOf(() => register(state, schema('"int"')))).toBe(42205);
   expect(registered(state, schema('"int"', { id: 17, version: 5 }))).toMatchObject({ id: 17, version: 5 });
   expect(codeOf(() => register(state, schema('"long"', { id: 17 })))).toBe(42205);
-  apply(state, configure(state, 'mode', 's', ''));
+  apply(state, configure(state, 's', { mode: '' }));
   expect(state.mode('s')).toBe('READONLY');
-  expect(codeOf(() => configure(state, 'mode', 's', 'OPEN'))).toBe(42204);
-  expect(codeOf(() => configure(state, 'config', 's', 'SOME'))).toBe(42203);
-  expect(codeOf(() => configure(state, 'config', ':.x:s', 'NONE'))).toBe(42208);
+  expect(codeOf(() => configure(state, 's', { mode: 'OPEN' }))).toBe(42204);
+  expect(codeOf(() => configure(state, 's', { compatibility: 'SOME' }))).toBe(42203);
+  expect(codeOf(() => configure(state, ':.x:s', { compatibility: 'NONE' }))).toBe(42208);
+});
+
+test('a version outside of mode IMPORT must be the next one', () => {
+  const state = new RegistryState();
+  registered(state, schema('"int"'));
+  for (const version of [1, 3]) expect(codeOf(() => register(state, schema('"long"', { version })))).toBe(42201);
+  const metadata = { properties: { 'confluent:version': '2' } };
+  expect(registered(state, schema('"long"', { version: 2 }))).toMatchObject({ version: 2, metadata });
+  for (const again of [{ version: 2 }, { version: -1 }, {}]) {
+    expect(register(state, schema('"long"', again))).toMatchObject({ records: [], answer: { version: 2 } });
+  }
+  apply(state, configure(state, 's', { compatibility: 'NONE' }));
+  expect(registered(state, schema('"int"', { version: -1 }))).toMatchObject({ version: 3 });
+});
+
+test('a known schema gets its id in every mode, and settings are frozen in the read-only ones', () => {
+  const state = new RegistryState();
+  registered(state, schema('"int"'));
+  for (const mode of ['IMPORT', 'READONLY', 'READONLY_OVERRIDE']) {
+    apply(state, configure(state, undefined, { mode, force: true }));
+    expect(register(state, schema('"int"'))).toMatchObject({ records: [], answer: { id: 1 } });
+  }
+  expect(codeOf(() => configure(state, 's', { compatibility: 'NONE' }))).toBe(42205);
+});
+
+test('versions that an earlier release stored with another spelling of their id are recovered', () => {
+  const state = new RegistryState();
+  const first = registered(state, schema('{"type":"array","items":"int"}'));
+  apply(state, {
+    records: [schemaRecord({ ...first, subject: 't', text: '{"items":"int","type":"array"}' })],
+    answer: 0,
+  });
+  expect(state.subjects).toEqual(['s', 't']);
+});
+
+test('the ids of a migrated context do not displace those of the default context', () => {
+  const state = new RegistryState();
+  const stored = { version: 1, id: 1, type: 'AVRO', references: [], deleted: false } as const;
+  const records = [
+    schemaRecord({ ...stored, subject: ':.x:s', text: '"long"' }),
+    schemaRecord({ ...stored, subject: 's', text: '"int"' }),
+  ];
+  apply(state, { records, answer: 0 });
+  expect(state.withId(1)).toMatchObject([{ subject: 's' }]);
+});
+
+describe('data contracts', () => {
+  const rule = (name: string, expr = '') => ({ name, type: 'CEL', kind: 'CONDITION', mode: 'WRITE', expr });
+  const ruleSet = { domainRules: [rule('a')] };
+  const metadata = { properties: { owner: 'ann', major: '1' } };
+  let state: RegistryState;
+  beforeEach(() => {
+    state = new RegistryState();
+    registered(state, schema('"int"', { ruleSet, metadata }));
+  });
+
+  test('are inherited, unless a registration has its own', () => {
+    expect(register(state, schema('"int"'))).toMatchObject({ records: [], answer: { id: 1 } });
+    expect(lookup(state, 's', schema('"int"'), false)).toMatchObject({ id: 1 });
+    expect(registered(state, schema('"long"'))).toMatchObject({ version: 2, ruleSet, metadata });
+    const changed = registered(state, schema('', { ruleSet: {} }));
+    expect([changed.version, changed.text, changed.ruleSet, changed.metadata]).toEqual([3, '"long"', {}, metadata]);
+  });
+
+  test('are equal whatever the order of their keys, and with empty members', () => {
+    const spelled = { tags: null, properties: { major: '1', owner: 'ann' }, sensitive: [] };
+    expect(register(state, schema('"int"', { ruleSet, metadata: spelled })).records).toEqual([]);
+  });
+
+  test('lie between the defaults and the overrides of the subject', () => {
+    const options = {
+      defaultMetadata: { properties: { owner: 'nobody', tier: 'low' } },
+      overrideRuleSet: { domainRules: [rule('a', 'forced'), rule('b')] },
+    };
+    apply(state, configure(state, 's', { options }));
+    expect(registered(state, schema('"int"'))).toMatchObject({
+      version: 2,
+      metadata: { properties: { owner: 'ann', tier: 'low' } },
+      ruleSet: options.overrideRuleSet,
+    });
+    expect(register(state, schema('"int"')).records).toEqual([]);
+  });
+
+  test('divide versions into compatibility groups', () => {
+    apply(state, configure(state, undefined, { options: { compatibilityGroup: 'major' } }));
+    expect(codeOf(() => register(state, schema('"string"')))).toBe(409);
+    expect(registered(state, schema('"string"', { metadata: { properties: { major: '2' } } })).version).toBe(2);
+  });
+
+  test('are validated, as are the settings', () => {
+    for (const domainRules of [[rule('a'), rule('a')], [rule('1')], [{ ...rule('a'), mode: 'UPGRADE' }]]) {
+      expect(codeOf(() => register(state, schema('"long"', { ruleSet: { domainRules } })))).toBe(42210);
+    }
+    for (const options of [{ alias: 't' }, { validateFields: true }, { normalize: 'yes' }]) {
+      expect(codeOf(() => configure(state, 's', { options }))).toBe(42203);
+    }
+  });
+});
+
+test('an Avro schema with its references inlined is the registered one, and deleted references are rejected', () => {
+  const state = new RegistryState();
+  const choice = { type: 'enum', name: 'E', namespace: 'n', symbols: ['A'] };
+  const using = (...types: unknown[]) =>
+    JSON.stringify({ type: 'record', name: 'R', fields: types.map((type, at) => ({ name: `f${at}`, type })) });
+  registered(state, schema(JSON.stringify(choice), { subject: 'e' }));
+  const references = [{ name: 'n.E', subject: 'e', version: 1 }];
+  registered(state, schema(using(['null', 'n.E'], 'n.E'), { references }));
+  expect(register(state, schema(using(['null', choice], 'n.E')))).toMatchObject({ records: [], answer: { id: 2 } });
+  for (const subject of ['s', 'e']) apply(state, remove(state, subject, undefined, false));
+  expect(codeOf(() => register(state, schema(using('n.E'), { references })))).toBe(42201);
+});
+
+test.each([
+  ['enum E { A = 0; }', 'enum E { A = 0 [deprecated = true]; }'],
+  ['enum E { A = 0; }', 'enum E { A = 0; reserved 1; }'],
+  [
+    'string s = 1 [(confluent.field_meta) = { tags: ["B"] }];',
+    'string s = 1 [(confluent.field_meta) = { tags: ["A", "B"] }];',
+  ],
+])('a Protobuf schema that changes from `%s` to `%s` is a new version', (...bodies) => {
+  const state = new RegistryState();
+  const texts = bodies.map((body) => `syntax = "proto3"; import "confluent/meta.proto"; message M { ${body} }`);
+  expect(texts.map((text) => registered(state, schema(text, { type: 'PROTOBUF' })).version)).toEqual([1, 2]);
 });
 
 describe('several nodes', () => {
@@ -212,6 +340,13 @@ describe('several nodes', () => {
       const counts = await harness.run(node.read((state) => subjects.map((subject) => state.versions(subject).length)));
       expect(counts).toEqual(subjects.map(() => 1));
     }
+  });
+
+  test('one registers again what the other has just deleted', async () => {
+    const [one, other] = nodes as [SchemaRegistry, SchemaRegistry];
+    await harness.run(other.ensure((state) => register(state, schema('"int"'))));
+    await harness.run(one.change((state) => remove(state, 's', 1, false)));
+    expect(await harness.run(other.ensure((state) => register(state, schema('"int"'))))).toMatchObject({ version: 2 });
   });
 
   test('one finds what the other has just registered', async () => {

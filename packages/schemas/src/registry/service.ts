@@ -2,13 +2,18 @@
 import { BarnabasError, parseJson, stringifyJson, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { FaultListener, ServiceRegistration } from '@barnabas/rpc';
+import type { AvroSchema } from '../avro/avro-model.js';
 import { serializedProto } from '../protobuf/index.js';
 import { registryError } from '../schema.js';
 import type { SchemaType } from '../schema.js';
-import { check, configure, lookup, register, remove, versionOf } from './decisions.js';
-import type { StoredSchema } from './records.js';
+import { remove } from './deletion.js';
+import { isObject } from './records.js';
+import type { Fields, StoredSchema } from './records.js';
+import { check, lookup, register } from './registration.js';
 import type { SchemaRegistry } from './schema-registry.js';
+import { configure } from './settings.js';
 import type { RegistryState, SchemaContent } from './state.js';
+import { versionOf } from './subjects.js';
 
 const TYPES: Readonly<Record<number, SchemaType>> = {
   [v1.SchemaType.UNSPECIFIED]: 'AVRO',
@@ -31,19 +36,23 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
         const found = await registry.read((state) => lookup(state, subject, given, includeDeleted));
         return { version: versionMessage(found), schema: schemaMessage(found) };
       },
-      getSchema: ({ id, serialized }) =>
+      getSchema: ({ id, ...format }) =>
         registry.read((state) => {
           const versions = withId(state, id);
           const [first] = versions as [StoredSchema];
-          return { schema: formatted(state, first, serialized), versions: versions.map(versionMessage) };
+          return {
+            schema: formatted(state, first, format),
+            versions: versions.map(versionMessage),
+            maxId: state.highestId,
+          };
         }),
-      getSchemaVersion: ({ subject, version = -1, includeDeleted, serialized }) =>
+      getSchemaVersion: ({ subject, version = -1, includeDeleted, ...format }) =>
         registry.read((state) => {
           const found = versionOf(state, subject, version, includeDeleted);
           const referencedBy = state.referencesTo(found).filter(({ deleted }) => includeDeleted || !deleted);
           return {
             version: versionMessage(found),
-            schema: formatted(state, found, serialized),
+            schema: formatted(state, found, format),
             referencedBy: referencedBy.map(versionMessage),
           };
         }),
@@ -66,16 +75,15 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
           return {
             compatibility: state.compatibility(of),
             mode: state.mode(of),
-            hasCompatibility: state.setting('config', of)?.['compatibilityLevel'] !== undefined,
+            hasCompatibility: typeof state.setting('config', of)?.['compatibilityLevel'] === 'string',
             hasMode: state.setting('mode', of) !== undefined,
+            options: optionsText(state.config(of)),
+            ownOptions: optionsText(state.setting('config', of) ?? {}),
           };
         }),
-      alterSchemaConfig: async ({ subject, compatibility, mode, force }) => {
-        const of = subject === '' ? undefined : subject;
-        if (compatibility !== undefined) {
-          await registry.change((state) => configure(state, 'config', of, compatibility));
-        }
-        if (mode !== undefined) await registry.change((state) => configure(state, 'mode', of, mode, force));
+      alterSchemaConfig: async ({ subject, compatibility, mode, force, options }) => {
+        const change = { compatibility, mode, force, options: jsonObject(options) };
+        await registry.change((state) => configure(state, subject === '' ? undefined : subject, change));
         return {};
       },
     },
@@ -83,9 +91,26 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
   );
 }
 
-function formatted(state: RegistryState, stored: StoredSchema, isSerialized: boolean): v1.Schema {
-  if (!isSerialized || stored.type !== 'PROTOBUF') return schemaMessage(stored);
-  return schemaMessage({ ...stored, text: serializedProto(stored.text, state.resolve(stored.references)) });
+/** Undefined if there are none. */
+function optionsText({ subject: _subject, compatibilityLevel: _level, ...options }: Fields): string | undefined {
+  const set = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
+  return set.length === 0 ? undefined : stringifyJson(Object.fromEntries(set));
+}
+
+/** Each format concerns one language, and leaves schemas of the others as they are. */
+function formatted(
+  state: RegistryState,
+  stored: StoredSchema,
+  format: { readonly serialized: boolean; readonly resolved?: boolean | undefined },
+): v1.Schema {
+  const { type, text, references } = stored;
+  if (format.serialized && type === 'PROTOBUF') {
+    return schemaMessage({ ...stored, text: serializedProto(text, state.resolve(references)) });
+  }
+  if (format.resolved === true && type === 'AVRO' && references.length > 0) {
+    return schemaMessage({ ...stored, text: (state.parsed(stored) as AvroSchema).resolved().text });
+  }
+  return schemaMessage(stored);
 }
 
 function withId(state: RegistryState, id: number): readonly StoredSchema[] {
@@ -103,7 +128,7 @@ function contentOf(schema: v1.Schema | undefined): SchemaContent {
   return { type, text, references, metadata: jsonObject(metadata), ruleSet: jsonObject(ruleSet) };
 }
 
-function jsonObject(text: string | undefined): object | undefined {
+function jsonObject(text: string | undefined): Fields | undefined {
   if (text === undefined) return undefined;
   let value: unknown;
   try {
@@ -111,8 +136,8 @@ function jsonObject(text: string | undefined): object | undefined {
   } catch {
     // Said below.
   }
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
-  throw new BarnabasError('INVALID_REQUEST', 'metadata and rule_set of a schema are JSON objects');
+  if (isObject(value)) return value;
+  throw new BarnabasError('INVALID_REQUEST', 'metadata, rule_set and options must be JSON objects.');
 }
 
 function schemaMessage({ type, text, references, metadata, ruleSet }: StoredSchema): v1.Schema {

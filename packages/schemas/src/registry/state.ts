@@ -1,9 +1,10 @@
 /**
- * What the records of `_schemas` say, in memory. Pure: is told of each record in the order of the log.
+ * The contents of `_schemas` in memory. Pure: it is given each record in log order.
  *
  * Invariants:
- *   ST1  an id stands for one schema: a record that says otherwise is passed over, as Confluent's registry does
- *   ST2  ids are given in ascending order, also after the highest has been deleted for good
+ *   ST1  an id stands for one schema: a record that contradicts it is skipped, as in Confluent's registry
+ *   ST2  ids are given in ascending order, also after the highest has been deleted permanently
+ *   ST3  contexts of a migrated registry have ids of their own, which never displace those of the default context
  */
 import { createHash } from 'node:crypto';
 import type { CompatibilityLevel } from '../compatibility.js';
@@ -11,6 +12,7 @@ import { COMPATIBILITY_LEVELS } from '../compatibility.js';
 import { parseSchema } from '../languages.js';
 import { registryError } from '../schema.js';
 import type { ParsedSchema, ReferredSchema, SchemaReference, SchemaType } from '../schema.js';
+import { contractIdentity } from './contracts.js';
 import { readRecord } from './records.js';
 import type { Fields, StoredSchema } from './records.js';
 
@@ -30,18 +32,20 @@ export interface SchemaContent {
 
 /** Settings of all subjects without their own. */
 const ALL = '';
+const INHERITED_OPTIONS = ['normalize', 'validateFields', 'validateNewSchemas', 'validateRules', 'compatibilityGroup'];
 
 export class RegistryState {
   readonly #subjects = new Map<string, Map<number, StoredSchema>>();
   readonly #byId = new Map<number, Set<StoredSchema>>();
+  readonly #inContextsById = new Map<number, Set<StoredSchema>>();
   /** By the subject and version that they refer to. */
   readonly #references = new Map<string, Set<StoredSchema>>();
   readonly #settings = { config: new Map<string, Fields>(), mode: new Map<string, Fields>() };
   /** The keys that others wrote of the same setting: some versions of Confluent's registry write `"subject":null`. */
   readonly #keys = new Map<string, string>();
   readonly #parsed = new WeakMap<StoredSchema, ParsedSchema>();
-  /** Ids by what their schemas say. */
-  readonly #identities = new Map<string, number>();
+  /** Ids by the identity of their schemas. An entry is stale if its id has been deleted permanently. */
+  readonly #identities = new Map<string, Set<number>>();
   /** Schemas that are not in `#identities` yet: they are parsed when the next schema is registered. */
   #unidentified = new Set<StoredSchema>();
   #highestId = 0;
@@ -84,14 +88,15 @@ export class RegistryState {
     if (stored !== undefined) {
       this.#highestId = Math.max(this.#highestId, stored.id);
       const [same] = this.#byId.get(stored.id) ?? [];
-      if (same !== undefined && same !== before && (same.text !== stored.text || same.type !== stored.type)) return;
+      if (same !== undefined && same !== before && !isInContext(stored) && !this.#mayShareId(same, stored)) return;
     }
     if (before !== undefined) this.#forget(before);
     if (stored === undefined) versions.delete(version);
     else {
       versions.set(version, stored);
-      this.#byId.set(stored.id, (this.#byId.get(stored.id) ?? new Set()).add(stored));
-      this.#unidentified.add(stored);
+      const byId = this.#idsOf(stored);
+      byId.set(stored.id, (byId.get(stored.id) ?? new Set()).add(stored));
+      if (!isInContext(stored)) this.#unidentified.add(stored);
       for (const reference of stored.references) {
         const place = placeOf(reference);
         this.#references.set(place, (this.#references.get(place) ?? new Set()).add(stored));
@@ -101,12 +106,28 @@ export class RegistryState {
     else this.#subjects.set(subject, versions);
   }
 
+  #idsOf(stored: StoredSchema): Map<number, Set<StoredSchema>> {
+    return isInContext(stored) ? this.#inContextsById : this.#byId;
+  }
+
+  /** Earlier releases acknowledged and stored one schema with several spellings under one id. */
+  #mayShareId(one: StoredSchema, other: StoredSchema): boolean {
+    if (one.type !== other.type) return false;
+    if (one.text === other.text) return true;
+    if (referencesIdentity(one.references) !== referencesIdentity(other.references)) return false;
+    // After compaction a referenced version may come later in the log, and the texts cannot be compared yet.
+    if (one.references.length > 0) return true;
+    const canonical = this.parsedIfValid(one)?.canonical;
+    return canonical !== undefined && canonical === this.parsedIfValid(other)?.canonical;
+  }
+
   #forget(stored: StoredSchema): void {
     this.#unidentified.delete(stored);
     for (const reference of stored.references) this.#references.get(placeOf(reference))?.delete(stored);
-    const same = this.#byId.get(stored.id);
+    const byId = this.#idsOf(stored);
+    const same = byId.get(stored.id);
     same?.delete(stored);
-    if (same?.size === 0) this.#byId.delete(stored.id);
+    if (same?.size === 0) byId.delete(stored.id);
   }
 
   /** Ever given, as far as is known. */
@@ -132,7 +153,10 @@ export class RegistryState {
 
   /** All versions of all subjects with this schema. */
   withId(id: number): readonly StoredSchema[] {
-    return [...(this.#byId.get(id) ?? [])];
+    const found = this.#byId.get(id);
+    if (found !== undefined) return [...found];
+    const inContexts = [...(this.#inContextsById.get(id) ?? [])];
+    return inContexts.every(({ text }) => text === inContexts[0]?.text) ? inContexts : [];
   }
 
   /** The versions that refer to this one. */
@@ -148,6 +172,13 @@ export class RegistryState {
   /** The key that the setting has in the log. */
   settingKey(kind: SettingKind, subject: string | undefined): string | undefined {
     return this.#keys.get(`${kind} ${subject ?? ALL}`);
+  }
+
+  /** The configuration in force. A subject with a configuration of its own inherits no metadata and no rules. */
+  config(subject: string | undefined): Fields {
+    const [global = {}, own] = [this.setting('config', undefined), this.setting('config', subject)];
+    if (own === undefined) return global;
+    return { ...Object.fromEntries(INHERITED_OPTIONS.map((name) => [name, global[name]])), ...own };
   }
 
   compatibility(subject: string | undefined): CompatibilityLevel {
@@ -169,17 +200,17 @@ export class RegistryState {
   idOf(content: SchemaContent, parsed: ParsedSchema): number | undefined {
     for (const stored of this.#unidentified) {
       const identity = this.#identityOf(stored);
-      if (identity !== undefined && !this.#isKnown(identity)) this.#identities.set(identity, stored.id);
+      if (identity === undefined) continue;
+      this.#identities.set(identity, (this.#identities.get(identity) ?? new Set<number>()).add(stored.id));
     }
     this.#unidentified = new Set();
     const identity = identityOf(content, parsed);
-    return this.#isKnown(identity) ? this.#identities.get(identity) : undefined;
-  }
-
-  /** Ids that are deleted for good are no answer. */
-  #isKnown(identity: string): boolean {
-    const id = this.#identities.get(identity);
-    return id !== undefined && this.#byId.has(id);
+    // A deleted id may have been imported again for another schema.
+    const ids = [...(this.#identities.get(identity) ?? [])].filter((id) => {
+      const [stored] = this.#byId.get(id) ?? [];
+      return stored !== undefined && this.#identityOf(stored) === identity;
+    });
+    return ids.length === 0 ? undefined : Math.min(...ids);
   }
 
   /** Whether the version says the same. */
@@ -188,10 +219,15 @@ export class RegistryState {
   }
 
   #identityOf(stored: StoredSchema): string | undefined {
+    const parsed = this.parsedIfValid(stored);
+    return parsed === undefined ? undefined : identityOf(stored, parsed);
+  }
+
+  /** Undefined for a schema that another registry has accepted and this one cannot read. */
+  parsedIfValid(stored: StoredSchema): ParsedSchema | undefined {
     try {
-      return identityOf(stored, this.parsed(stored));
+      return this.parsed(stored);
     } catch {
-      // Of a language that is not known here, or stored before there were rules.
       return undefined;
     }
   }
@@ -230,8 +266,21 @@ export class RegistryState {
 const placeOf = ({ subject, version }: Pick<StoredSchema, 'subject' | 'version'>): string => `${version} ${subject}`;
 
 /** References to other versions make another schema, as their texts may differ. */
-function identityOf({ type, references, metadata, ruleSet }: SchemaContent, { canonical }: ParsedSchema): string {
-  const refers = references.map(({ name, subject, version }) => [name, subject, version]);
-  const text = JSON.stringify([type, canonical, refers, metadata ?? null, ruleSet ?? null]);
+function identityOf(content: SchemaContent, { canonical }: ParsedSchema): string {
+  const text = JSON.stringify([
+    content.type,
+    canonical,
+    referencesIdentity(content.references),
+    contractIdentity(content),
+  ]);
   return createHash('sha256').update(text).digest('base64');
 }
+
+/** The order of references does not count. */
+export function referencesIdentity(references: readonly SchemaReference[]): string {
+  return [...new Set(references.map(({ name, subject, version }) => JSON.stringify([name, subject, version])))]
+    .sort()
+    .join();
+}
+
+const isInContext = ({ subject }: StoredSchema): boolean => subject.startsWith(':.');

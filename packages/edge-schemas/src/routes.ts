@@ -1,0 +1,341 @@
+/** The endpoints of Confluent's REST API, each as calls of SchemaService. docs/schemas.md lists the differences. */
+import type { Parameters } from '@barnabas/edge/http';
+import { BarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
+import type { ServiceClient } from '@barnabas/rpc';
+import {
+  content,
+  entity,
+  flag,
+  formatOf,
+  idNumber,
+  numbersOf,
+  page,
+  schemaOf,
+  unqualified,
+  unsupported,
+  unsupportedContext,
+  unsupportedTags,
+  versionNumber,
+} from './wire.js';
+import type { Fields } from './wire.js';
+
+export interface Asked {
+  readonly schemas: ServiceClient<v1.SchemaServiceDefinition>;
+  /** The decoded path segments that `*` stands for. */
+  readonly names: readonly string[];
+  readonly given: Parameters;
+  /** For parameters that may be repeated. */
+  readonly query: URLSearchParams;
+  readonly body: () => Promise<Fields>;
+}
+
+type Route = readonly [
+  method: 'GET' | 'POST' | 'PUT' | 'DELETE',
+  path: string,
+  answer: (asked: Asked) => Promise<unknown>,
+];
+
+/** A response that is a schema's text alone. */
+export class Text {
+  constructor(readonly text: string) {}
+}
+
+const options = { timeoutMs: 30_000 };
+const RULE_LISTS = ['migrationRules', 'domainRules', 'encodingRules'];
+const noGuids = () => Promise.reject(unsupported('schema GUIDs', 'Use schema ids.', 40403));
+
+export const ROUTES: readonly Route[] = [
+  ['GET', '/subjects', subjects],
+  ['GET', '/subjects/*/versions', versionNumbers],
+  ['POST', '/subjects/*/versions', register],
+  ['POST', '/subjects/*', lookup],
+  ['GET', '/subjects/*/metadata', latestWithMetadata],
+  ['DELETE', '/subjects/*', async (asked) => (await remove(asked)).versions],
+  ['GET', '/subjects/*/versions/*', async (asked) => entity(await versionOf(asked))],
+  ['GET', '/subjects/*/versions/*/schema', async (asked) => new Text((await versionOf(asked)).schema?.text ?? '')],
+  ['GET', '/subjects/*/versions/*/referencedby', referencedBy],
+  ['POST', '/subjects/*/versions/*/tags', () => Promise.reject(unsupportedTags())],
+  ['DELETE', '/subjects/*/versions/*', async (asked) => (await remove(asked)).versions[0]],
+  ['GET', '/schemas', allSchemas],
+  ['GET', '/schemas/types', async () => ['JSON', 'PROTOBUF', 'AVRO']],
+  ['GET', '/schemas/ids/*', schemaById],
+  ['GET', '/schemas/ids/*/schema', async (asked) => new Text((await byId(asked)).schema?.text ?? '')],
+  ['GET', '/schemas/ids/*/subjects', async (asked) => page(asked.given, subjectsOf(await usesOf(asked)))],
+  ['GET', '/schemas/ids/*/versions', async (asked) => page(asked.given, await usesOf(asked))],
+  ['GET', '/schemas/guids/*', noGuids],
+  ['GET', '/schemas/guids/*/ids', noGuids],
+  [
+    'GET',
+    '/contexts',
+    async ({ given }) =>
+      page(
+        given,
+        ['.'].filter((name) => name.startsWith(given.optional('contextPrefix') ?? '')),
+      ),
+  ],
+  ['DELETE', '/contexts/*', ({ names: [name = ''] }) => Promise.reject(unsupportedContext(name))],
+  ['POST', '/compatibility/subjects/*/versions', check],
+  ['POST', '/compatibility/subjects/*/versions/*', check],
+  ...['', '/*'].flatMap((subject): Route[] => [
+    ['GET', `/config${subject}`, getConfig],
+    ['PUT', `/config${subject}`, putConfig],
+    ['DELETE', `/config${subject}`, deleteConfig],
+    ['GET', `/mode${subject}`, getMode],
+    ['PUT', `/mode${subject}`, putMode],
+    ['DELETE', `/mode${subject}`, deleteMode],
+  ]),
+];
+
+/** Empty for the registry as a whole. */
+const subjectOf = ({ names: [subject = ''] }: Asked): string => unqualified(subject);
+const subjectsOf = (all: readonly { readonly subject: string }[]): string[] => [
+  ...new Set(all.map(({ subject }) => subject)),
+];
+const notFound = (message: string, registryCode: number): BarnabasError =>
+  new BarnabasError('RESOURCE_NOT_FOUND', message, { registryCode });
+const objectOf = (json: string | undefined): Fields => parseJson(json ?? '{}') as Fields;
+
+// --- subjects ---
+
+async function subjects({ schemas, given }: Asked): Promise<unknown> {
+  const isDeletedOnly = flag(given, 'deletedOnly');
+  const prefix = unqualified(given.optional('subjectPrefix') ?? '');
+  const listed = await schemas.listSubjects(
+    { prefix, includeDeleted: flag(given, 'deleted') || isDeletedOnly },
+    options,
+  );
+  const current = new Set(subjectsOf(listed.versions.filter(({ deleted }) => !deleted)));
+  return page(
+    given,
+    subjectsOf(listed.versions).filter((name) => !(isDeletedOnly && current.has(name))),
+  );
+}
+
+/** Oldest first. */
+async function versionsOf(asked: Asked, includeDeleted: boolean): Promise<readonly v1.SchemaVersion[]> {
+  const subject = subjectOf(asked);
+  // Fails with the right error if there are none.
+  await asked.schemas.getSchemaVersion({ subject, includeDeleted, serialized: false }, options);
+  const listed = await asked.schemas.listSubjects({ prefix: subject, includeDeleted }, options);
+  return listed.versions.filter((one) => one.subject === subject);
+}
+
+async function versionNumbers(asked: Asked): Promise<unknown> {
+  const { given } = asked;
+  const isDeletedOnly = flag(given, 'deletedOnly');
+  const all = await versionsOf(asked, flag(given, 'deleted') || isDeletedOnly);
+  const chosen = page(
+    given,
+    all.filter(({ deleted }) => deleted || !isDeletedOnly),
+  );
+  return chosen.map(({ version, deleted }) => (deleted && flag(given, 'deletedAsNegative') ? -version : version));
+}
+
+async function register(asked: Asked): Promise<unknown> {
+  const { schemas, given, body } = asked;
+  const fields = await body();
+  if (flag(given, 'force')) throw unsupported('force=true', 'Set the compatibility of the subject to NONE instead.');
+  const format = formatOf(given);
+  const request = { subject: subjectOf(asked), schema: schemaOf(fields), ...numbersOf(fields) };
+  const registered = await schemas.registerSchema(request, options);
+  // Serializers run the rules that come back, which may be inherited. Without any, they keep the schema that they sent.
+  const { metadata, ruleSet } = registered.schema ?? {};
+  if (metadata !== undefined || ruleSet !== undefined) return entity(await formatted(asked, registered, format));
+  return { id: registered.version?.id, version: registered.version?.version };
+}
+
+async function lookup(asked: Asked): Promise<unknown> {
+  const { schemas, given, body } = asked;
+  const request = { subject: subjectOf(asked), schema: schemaOf(await body()), includeDeleted: flag(given, 'deleted') };
+  return entity(await formatted(asked, await schemas.lookupSchema(request, options), formatOf(given)));
+}
+
+async function formatted(
+  { schemas }: Asked,
+  found: v1.LookupSchemaResponse,
+  format: ReturnType<typeof formatOf>,
+): Promise<v1.LookupSchemaResponse> {
+  if (!format.serialized && !format.resolved) return found;
+  return { ...found, schema: (await schemas.getSchema({ id: found.version?.id ?? 0, ...format }, options)).schema };
+}
+
+async function latestWithMetadata(asked: Asked): Promise<unknown> {
+  const { schemas, given, query } = asked;
+  const [keys, values] = [query.getAll('key'), query.getAll('value')];
+  for (const { subject, version } of (await versionsOf(asked, flag(given, 'deleted'))).toReversed()) {
+    const found = await schemas.getSchemaVersion(
+      { subject, version, includeDeleted: true, ...formatOf(given) },
+      options,
+    );
+    const properties = objectOf(found.schema?.metadata)['properties'] as Fields | null | undefined;
+    if (properties === undefined || properties === null) continue;
+    if (keys.slice(0, values.length).every((key, at) => String(properties[key]) === values[at])) return entity(found);
+  }
+  throw notFound(`No version of subject ${subjectOf(asked)} has these metadata properties.`, 40403);
+}
+
+function remove(asked: Asked): Promise<v1.DeleteSchemasResponse> {
+  const { schemas, names, given } = asked;
+  const version = names[1] === undefined ? undefined : versionNumber(names[1]);
+  return schemas.deleteSchemas({ subject: subjectOf(asked), version, permanent: flag(given, 'permanent') }, options);
+}
+
+function versionOf(asked: Asked): Promise<v1.GetSchemaVersionResponse> {
+  const { schemas, names, given, query } = asked;
+  if (query.has('findTags')) throw unsupportedTags();
+  const request = { subject: subjectOf(asked), version: versionNumber(names[1] ?? ''), ...formatOf(given) };
+  return schemas.getSchemaVersion({ ...request, includeDeleted: flag(given, 'deleted') }, options);
+}
+
+async function referencedBy(asked: Asked): Promise<unknown> {
+  const ids = new Set((await versionOf(asked)).referencedBy.map(({ id }) => id));
+  return page(
+    asked.given,
+    [...ids].sort((one, other) => one - other),
+  );
+}
+
+// --- schemas ---
+
+function byId({ schemas, names: [id = ''], given, query }: Asked): Promise<v1.GetSchemaResponse> {
+  if (query.has('findTags')) throw unsupportedTags();
+  // The subject only selects a context, in which the id would mean another schema.
+  unqualified(given.optional('subject') ?? '');
+  return schemas.getSchema({ id: idNumber(id), ...formatOf(given) }, options);
+}
+
+async function schemaById(asked: Asked): Promise<unknown> {
+  const { schema, maxId } = await byId(asked);
+  return { ...content(schema), ...(flag(asked.given, 'fetchMaxId') ? { maxId } : {}) };
+}
+
+async function usesOf(asked: Asked): Promise<readonly Pick<v1.SchemaVersion, 'subject' | 'version'>[]> {
+  const { versions } = await byId(asked);
+  const chosen = versions.filter(({ deleted }) => !deleted || flag(asked.given, 'deleted'));
+  return chosen.map(({ subject, version }) => ({ subject, version }));
+}
+
+async function allSchemas({ schemas, given, query }: Asked): Promise<unknown> {
+  if (['resourceType', 'associationType', 'lifecycle'].some((name) => query.has(name))) {
+    throw unsupported('associations', 'Filter by subjectPrefix.');
+  }
+  const request = {
+    prefix: unqualified(given.optional('subjectPrefix') ?? ''),
+    includeDeleted: flag(given, 'deleted'),
+  };
+  const { versions } = await schemas.listSubjects(request, options);
+  const isLatestOnly = flag(given, 'latestOnly');
+  const chosen = versions.filter(({ subject }, at) => !isLatestOnly || versions[at + 1]?.subject !== subject);
+  const load = (some: readonly v1.SchemaVersion[]) =>
+    Promise.all(
+      some.map(({ subject, version }) =>
+        schemas.getSchemaVersion({ subject, version, includeDeleted: true, serialized: false }, options),
+      ),
+    );
+  const ruleType = given.optional('ruleType');
+  if (ruleType === undefined) return (await load(page(given, chosen))).map(entity);
+  const hasRule = ({ schema }: v1.GetSchemaVersionResponse): boolean =>
+    RULE_LISTS.flatMap((list) => objectOf(schema?.ruleSet)[list] ?? []).some(
+      (rule) => (rule as Fields)['type'] === ruleType,
+    );
+  return page(given, (await load(chosen)).filter(hasRule)).map(entity);
+}
+
+async function check(asked: Asked): Promise<unknown> {
+  const { schemas, names, given, body } = asked;
+  const version = names[1] === undefined ? undefined : versionNumber(names[1]);
+  const request = { subject: subjectOf(asked), schema: schemaOf(await body()), version };
+  const isVerbose = flag(given, 'verbose');
+  try {
+    const { compatible, problems } = await schemas.checkCompatibility(request, options);
+    return { is_compatible: compatible, ...(isVerbose ? { messages: problems } : {}) };
+  } catch (error) {
+    if (!isVerbose || !(error instanceof BarnabasError) || error.errorName !== 'INVALID_SCHEMA') throw error;
+    return { is_compatible: false, messages: [error.message] };
+  }
+}
+
+// --- settings ---
+
+/** The configuration that the subject has itself; undefined: none. */
+function ownConfig(subject: string, found: v1.GetSchemaConfigResponse): Fields | undefined {
+  const { compatibility, hasCompatibility, ownOptions } = found;
+  const level = subject === '' || hasCompatibility ? { compatibilityLevel: compatibility } : undefined;
+  return level === undefined && ownOptions === undefined ? undefined : { ...objectOf(ownOptions), ...level };
+}
+
+async function getConfig(asked: Asked): Promise<unknown> {
+  const subject = subjectOf(asked);
+  const found = await asked.schemas.getSchemaConfig({ subject }, options);
+  if (flag(asked.given, 'defaultToGlobal'))
+    return { ...objectOf(found.options), compatibilityLevel: found.compatibility };
+  const own = ownConfig(subject, found);
+  if (own === undefined) throw notFound(`Subject ${subject} has no configuration of its own.`, 40408);
+  return own;
+}
+
+async function putConfig(asked: Asked): Promise<unknown> {
+  const { compatibility: level, ...others } = await asked.body();
+  if (level !== undefined && level !== null && (typeof level !== 'string' || level === '')) {
+    throw new BarnabasError('INVALID_REQUEST', '"compatibility" must be a compatibility level.', {
+      registryCode: 42203,
+    });
+  }
+  // Some clients send null for every setting that they leave as it is.
+  const set = Object.fromEntries(Object.entries(others).filter(([, value]) => value !== null));
+  const compatibility = typeof level === 'string' ? level.toUpperCase() : undefined;
+  if (compatibility === undefined && Object.keys(set).length === 0) {
+    throw new BarnabasError('INVALID_REQUEST', 'The request sets nothing. Send "compatibility".', {
+      registryCode: 42203,
+    });
+  }
+  const request = { subject: subjectOf(asked), force: false, compatibility, options: stringifyJson(set) };
+  await asked.schemas.alterSchemaConfig(request, options);
+  return { ...set, compatibility };
+}
+
+/** Responds with what was set. */
+async function deleteConfig(asked: Asked): Promise<unknown> {
+  const subject = subjectOf(asked);
+  const found = await asked.schemas.getSchemaConfig({ subject }, options);
+  const own = ownConfig(subject, found);
+  if (own === undefined) throw notFound(`Subject ${subject} has no configuration of its own.`, 40401);
+  const removed = Object.fromEntries(Object.keys(objectOf(found.ownOptions)).map((name) => [name, null]));
+  await asked.schemas.alterSchemaConfig(
+    { subject, force: false, compatibility: '', options: stringifyJson(removed) },
+    options,
+  );
+  return own;
+}
+
+async function getMode(asked: Asked): Promise<unknown> {
+  const subject = subjectOf(asked);
+  const { mode, hasMode } = await asked.schemas.getSchemaConfig({ subject }, options);
+  if (subject === '' || hasMode || flag(asked.given, 'defaultToGlobal')) return { mode };
+  throw notFound(`Subject ${subject} has no mode of its own.`, 40409);
+}
+
+async function putMode(asked: Asked): Promise<unknown> {
+  const { mode, ...others } = await asked.body();
+  if (typeof mode !== 'string' || mode === '' || Object.values(others).some((value) => value !== null)) {
+    throw new BarnabasError('INVALID_REQUEST', 'The body must be {"mode": "…"}.', { registryCode: 42204 });
+  }
+  await asked.schemas.alterSchemaConfig(
+    { subject: subjectOf(asked), force: flag(asked.given, 'force'), mode },
+    options,
+  );
+  return { mode: mode.toUpperCase() };
+}
+
+/** Responds with what was set. */
+async function deleteMode(asked: Asked): Promise<unknown> {
+  const subject = subjectOf(asked);
+  if (subject === '' && flag(asked.given, 'recursive')) {
+    throw unsupported('recursive=true', 'Delete the mode of each subject.');
+  }
+  const { mode, hasMode } = await asked.schemas.getSchemaConfig({ subject }, options);
+  if (subject !== '' && !hasMode) throw notFound(`Subject ${subject} has no mode of its own.`, 40401);
+  await asked.schemas.alterSchemaConfig({ subject, force: false, mode: '' }, options);
+  return { mode };
+}

@@ -1,0 +1,79 @@
+/** Deletes versions and subjects: softly first, which keeps their ids readable, then permanently. Pure, as registration.ts. */
+import type { StateDecision } from '@barnabas/client';
+import { registryError } from '../schema.js';
+import { deletionRecord, highestIdRecord, schemaRecord, schemaTombstone } from './records.js';
+import type { StoredSchema } from './records.js';
+import { checkWritable, settingTombstones } from './settings.js';
+import type { RegistryState } from './state.js';
+import { noSubject, versionOf } from './subjects.js';
+
+/** Returns the deleted versions. `version` undefined: all; -1: the latest. */
+export function remove(
+  state: RegistryState,
+  subject: string,
+  version: number | undefined,
+  isPermanent: boolean,
+): StateDecision<readonly number[]> {
+  checkWritable(state, subject, 'delete schemas');
+  const all = state.versions(subject, true);
+  const highest = all.at(-1);
+  if (highest === undefined) throw noSubject(subject);
+  const chosen =
+    version === undefined ? chosenOf(state, subject, isPermanent) : [one(state, subject, version, isPermanent)];
+  for (const stored of chosen) refuseReferred(state, stored, version === undefined, isPermanent);
+  const answer = chosen.map((stored) => stored.version);
+  if (!isPermanent) {
+    // Compaction keeps only the last deletion record of a subject, so it also covers versions that were deleted earlier.
+    const records =
+      version === undefined
+        ? [deletionRecord(subject, highest.version)]
+        : chosen.map((stored) => schemaRecord({ ...stored, deleted: true }));
+    return { records, answer };
+  }
+  const settings = chosen.length === all.length ? settingTombstones(state, subject) : [];
+  return {
+    records: [highestIdRecord(state.highestId), ...chosen.toReversed().map(schemaTombstone), ...settings],
+    answer,
+  };
+}
+
+/** All versions of a subject. */
+function chosenOf(state: RegistryState, subject: string, isPermanent: boolean): readonly StoredSchema[] {
+  const current = state.versions(subject);
+  if (!isPermanent) {
+    if (current.length > 0) return current;
+    throw registryError(
+      'subjectSoftDeleted',
+      `subject ${subject} is already soft-deleted. It can be deleted permanently.`,
+    );
+  }
+  if (current.length === 0) return state.versions(subject, true);
+  throw registryError(
+    'subjectNotSoftDeleted',
+    `subject ${subject} must be soft-deleted before it is deleted permanently`,
+  );
+}
+
+function one(state: RegistryState, subject: string, version: number, isPermanent: boolean): StoredSchema {
+  const stored = versionOf(state, subject, version, version !== -1);
+  const what = `version ${stored.version} of subject ${subject}`;
+  if (isPermanent && !stored.deleted) {
+    throw registryError('versionNotSoftDeleted', `${what} must be soft-deleted before it is deleted permanently`);
+  }
+  if (!isPermanent && stored.deleted) {
+    throw registryError('versionSoftDeleted', `${what} is already soft-deleted. It can be deleted permanently.`);
+  }
+  return stored;
+}
+
+/** Versions of a subject may refer to each other when all of them go. */
+function refuseReferred(state: RegistryState, stored: StoredSchema, areAll: boolean, isPermanent: boolean): void {
+  const user = state
+    .referencesTo(stored)
+    .find(({ subject, deleted }) => !(areAll && subject === stored.subject) && (isPermanent || !deleted));
+  if (user === undefined) return;
+  throw registryError(
+    'referenceExists',
+    `version ${user.version} of subject ${user.subject} refers to version ${stored.version} of subject ${stored.subject}`,
+  );
+}

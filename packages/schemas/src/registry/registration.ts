@@ -1,0 +1,265 @@
+/**
+ * Registers schemas, looks them up and checks their compatibility, by the rules of Confluent's registry. Pure: a decision
+ * returns the records to append directly after those that the state has seen, and the response once they are committed.
+ *
+ * Invariants:
+ *   RG1  the response names a version that the state has, or will have after the records are applied
+ *   RG2  a registration never changes what an existing id or version stands for
+ */
+import type { StateDecision } from '@barnabas/client';
+import { compatibilityProblems } from '../compatibility.js';
+import { languageOf, parseSchema } from '../languages.js';
+import { registryError } from '../schema.js';
+import type { ParsedSchema, SchemaReference } from '../schema.js';
+import {
+  checkRuleSet,
+  contractIdentity,
+  hasContractDefaults,
+  inheritedContract,
+  propertyOf,
+  versionProperty,
+  withVersionProperty,
+} from './contracts.js';
+import type { Contract } from './contracts.js';
+import { schemaRecord, schemaTombstone } from './records.js';
+import type { StoredSchema } from './records.js';
+import { referencesIdentity } from './state.js';
+import type { RegistryState, SchemaContent } from './state.js';
+import { LATEST, checkSubject, invalidVersion, noSubject, noVersion } from './subjects.js';
+
+export interface Registration extends SchemaContent {
+  readonly subject: string;
+  /** The id in another registry, in mode IMPORT. */
+  readonly id?: number | undefined;
+  /** In mode IMPORT any unused version. Otherwise the next one, or -1 for a schema that must become the latest. */
+  readonly version?: number | undefined;
+}
+
+/** Records carry ids in four bytes, and the API has 32-bit versions. */
+const MAX_NUMBER = 2 ** 31 - 1;
+
+export function register(state: RegistryState, given: Registration): StateDecision<StoredSchema> {
+  const { subject, id } = given;
+  const version = given.version === 0 ? undefined : given.version;
+  checkSubject(subject);
+  if (version !== undefined && version !== LATEST && !(version >= 1)) throw invalidVersion(version);
+  const asked = withReferenceVersions(state, { ...given, version });
+  // Serializers register their schema at every start, so a known schema gets its id in every mode.
+  const known = knownVersion(state, asked);
+  if (known !== undefined) return { records: [], answer: known };
+  const mode = state.mode(subject);
+  if (id === undefined ? mode !== 'READWRITE' : mode !== 'IMPORT' && mode !== 'FORWARD') {
+    const wanted = id === undefined ? 'New schemas need mode READWRITE' : 'An explicit id needs mode IMPORT';
+    throw registryError('notPermitted', `Subject ${subject} is in mode ${mode}. ${wanted}.`);
+  }
+  checkRuleSet(asked.ruleSet);
+  const answer = id === undefined ? nextVersion(state, asked) : importedVersion(state, asked, id);
+  if (answer.id > MAX_NUMBER || answer.version > MAX_NUMBER) {
+    throw registryError('notPermitted', `Ids and versions cannot exceed ${MAX_NUMBER}.`);
+  }
+  // A soft-deleted version with the same id is replaced, unless another schema refers to it.
+  const replaced = state
+    .versions(subject, true)
+    .filter((stored) => stored.deleted && stored.id === answer.id && stored.version < answer.version)
+    .filter((stored) => state.referencesTo(stored).length === 0);
+  return { records: [schemaRecord(answer), ...replaced.map(schemaTombstone)], answer };
+}
+
+function knownVersion(state: RegistryState, asked: Registration): StoredSchema | undefined {
+  const { subject, id, version } = asked;
+  const candidates = (version === LATEST ? state.versions(subject).slice(-1) : state.versions(subject)).filter(
+    (stored) =>
+      (id ?? stored.id) === stored.id && (version === LATEST || (version ?? stored.version) === stored.version),
+  );
+  if (candidates.length === 0) return undefined;
+  const content = withText(state, asked);
+  const contracts = [inheritedBy(state, subject, content)];
+  // With defaults or overrides, a schema must get the version that has them. An empty text asks for a new contract.
+  if (id !== undefined || (content === asked && !hasContractDefaults(state.config(subject))))
+    contracts.unshift(content);
+  return findVersion(state, candidates, content, id === undefined ? contracts : [content]);
+}
+
+function nextVersion(state: RegistryState, asked: Registration): StoredSchema {
+  const { subject } = asked;
+  const version = nextNumber(state, subject);
+  if (asked.version !== undefined && asked.version !== LATEST && asked.version !== version) {
+    throw registryError(
+      'invalidSchema',
+      `Cannot register version ${asked.version} of subject ${subject}: the next version is ${version}. Omit the version.`,
+    );
+  }
+  const given = withText(state, asked);
+  const contract = inheritedContract(given, state.versions(subject).at(-1), state.config(subject));
+  const isNumbered = asked.version !== undefined || versionProperty(contract) !== undefined;
+  const content = { ...given, ...(isNumbered ? withVersionProperty(contract, version) : contract) };
+  const parsed = parsedAsNew(state, subject, content);
+  const problems = problemsOf(state, subject, content, parsed, state.versions(subject));
+  if (problems.length > 0) {
+    throw registryError(
+      'incompatible',
+      `the schema is not ${state.compatibility(subject)} compatible with subject ${subject}: ${problems.join('; ')}`,
+    );
+  }
+  return storedOf(state, content, parsed, { subject, version, id: state.idOf(content, parsed) ?? state.highestId + 1 });
+}
+
+/** Imports are stored as they are: without inheritance, compatibility checks or the rules for new schemas. */
+function importedVersion(state: RegistryState, asked: Registration, id: number): StoredSchema {
+  const { subject } = asked;
+  if (!(id >= 1)) throw registryError('notPermitted', `Schema id ${id} is invalid. Use a whole number from 1.`);
+  const parsed = parsedOf(state, asked, false);
+  const [same] = state.withId(id);
+  if (same !== undefined && !state.isSame(same, asked, parsed)) {
+    throw registryError('notPermitted', `Cannot import schema id ${id}: it belongs to another schema.`);
+  }
+  const version = asked.version === undefined || asked.version === LATEST ? nextNumber(state, subject) : asked.version;
+  const existing = state.version(subject, version);
+  if (existing !== undefined && existing.id !== id) {
+    throw registryError(
+      'notPermitted',
+      `Cannot import version ${version} of subject ${subject}: it has schema id ${existing.id}. Delete it permanently first.`,
+    );
+  }
+  return storedOf(state, asked, parsed, { subject, version, id });
+}
+
+const nextNumber = (state: RegistryState, subject: string): number =>
+  (state.versions(subject, true).at(-1)?.version ?? 0) + 1;
+
+/** An id has one text, however later registrations spell it: other registries skip records that differ. */
+function storedOf(
+  state: RegistryState,
+  content: SchemaContent,
+  parsed: ParsedSchema,
+  at: Pick<StoredSchema, 'subject' | 'version' | 'id'>,
+): StoredSchema {
+  const { type, text, references, metadata, ruleSet } = state.withId(at.id)[0] ?? { ...content, text: parsed.text };
+  return { ...at, type, text, references, metadata, ruleSet, deleted: false };
+}
+
+/** The reasons why the schema cannot be registered. `version`: compare only with this one; -1: with the latest. */
+export function check(
+  state: RegistryState,
+  subject: string,
+  given: SchemaContent,
+  version: number | undefined,
+): readonly string[] {
+  checkSubject(subject);
+  if (version !== undefined && version !== LATEST && !(version >= 1)) throw invalidVersion(version);
+  const current = state.versions(subject);
+  const compared =
+    version === LATEST ? current.slice(-1) : current.filter((one) => (version ?? one.version) === one.version);
+  if (version !== undefined && version !== LATEST && compared.length === 0) throw noVersion(subject, version);
+  const content = { ...withReferenceVersions(state, given), ...inheritedBy(state, subject, given) };
+  return problemsOf(state, subject, content, parsedAsNew(state, subject, content), compared);
+}
+
+function problemsOf(
+  state: RegistryState,
+  subject: string,
+  content: SchemaContent,
+  parsed: ParsedSchema,
+  versions: readonly StoredSchema[],
+): readonly string[] {
+  const group = state.config(subject)['compatibilityGroup'];
+  const earlier = versions
+    .filter((stored) => typeof group !== 'string' || propertyOf(stored, group) === propertyOf(content, group))
+    .map((stored) => ({ version: stored.version, type: stored.type, parsed: () => state.parsed(stored) }));
+  return compatibilityProblems(state.compatibility(subject), content.type, parsed, earlier);
+}
+
+/** The newest version with this schema. Throws `schemaNotFound` and `subjectNotFound`. */
+export function lookup(
+  state: RegistryState,
+  subject: string,
+  given: SchemaContent,
+  withDeleted: boolean,
+): StoredSchema {
+  const versions = state.versions(subject, withDeleted);
+  if (versions.length === 0) throw noSubject(subject);
+  const content = withReferenceVersions(state, given);
+  const found = findVersion(state, versions, content, [content, inheritedBy(state, subject, content)]);
+  if (found === undefined) throw registryError('schemaNotFound', `subject ${subject} has no such schema`);
+  return found;
+}
+
+/** The newest of `versions` that has the schema with the first of `contracts` that any has. */
+function findVersion(
+  state: RegistryState,
+  versions: readonly StoredSchema[],
+  content: SchemaContent,
+  contracts: readonly Contract[],
+): StoredSchema | undefined {
+  const parsed = parsedOf(state, content, false);
+  const matching = versions.filter((stored) => hasSchema(state, stored, content, parsed));
+  for (const contract of contracts) {
+    const found = matching.findLast((stored) => hasContract(stored, contract));
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+function hasSchema(state: RegistryState, stored: StoredSchema, content: SchemaContent, parsed: ParsedSchema): boolean {
+  const other = stored.type === content.type ? state.parsedIfValid(stored) : undefined;
+  if (other === undefined) return false;
+  const hasReferences = referencesIdentity(stored.references) === referencesIdentity(content.references);
+  if (hasReferences && other.canonical === parsed.canonical) return true;
+  return (
+    (hasReferences || content.references.length === 0) && languageOf(content.type).isFormOf?.(parsed, other) === true
+  );
+}
+
+/** A request need not repeat the version property. */
+function hasContract(stored: StoredSchema, contract: Contract): boolean {
+  const asked = versionProperty(contract);
+  if (asked === undefined && versionProperty(stored) === undefined) {
+    return contractIdentity(stored) === contractIdentity(contract);
+  }
+  if (asked !== undefined && asked !== (versionProperty(stored) ?? String(stored.version))) return false;
+  const [one, other] = [withVersionProperty(stored, undefined), withVersionProperty(contract, undefined)];
+  return contractIdentity(one) === contractIdentity(other);
+}
+
+/** The contract that the next version would get, without a version property that it has merely inherited. */
+function inheritedBy(state: RegistryState, subject: string, given: Contract): Contract {
+  const contract = inheritedContract(given, state.versions(subject).at(-1), state.config(subject));
+  const isInherited = versionProperty(given) === undefined && versionProperty(contract) !== undefined;
+  return isInherited ? withVersionProperty(contract, undefined) : contract;
+}
+
+/** A registration without a text changes only the contract of the latest version. */
+function withText(state: RegistryState, asked: Registration): Registration {
+  if (asked.text.trim() !== '') return asked;
+  const latest = state.versions(asked.subject).at(-1);
+  if (latest === undefined) {
+    throw registryError('invalidSchema', `The schema is empty, and subject ${asked.subject} has no earlier version.`);
+  }
+  return { ...asked, type: latest.type, text: latest.text, references: latest.references };
+}
+
+/** Replaces references to the latest version with its number. */
+function withReferenceVersions<C extends SchemaContent>(state: RegistryState, content: C): C {
+  const references = content.references.map((reference): SchemaReference => {
+    if (reference.version !== LATEST) return reference;
+    const latest = state.versions(reference.subject).at(-1);
+    if (latest !== undefined) return { ...reference, version: latest.version };
+    throw registryError('invalidSchema', `The schema refers to subject ${reference.subject}, which does not exist.`);
+  });
+  return { ...content, references };
+}
+
+function parsedAsNew(state: RegistryState, subject: string, content: SchemaContent): ParsedSchema {
+  const isValidated = state.config(subject)['validateNewSchemas'] !== false;
+  const deleted = content.references.find((one) => state.version(one.subject, one.version)?.deleted === true);
+  if (isValidated && deleted !== undefined) {
+    throw registryError(
+      'invalidSchema',
+      `The schema refers to version ${deleted.version} of subject ${deleted.subject}, which is deleted.`,
+    );
+  }
+  return parsedOf(state, content, isValidated);
+}
+
+const parsedOf = (state: RegistryState, { type, text, references }: SchemaContent, isNew: boolean): ParsedSchema =>
+  parseSchema(type, { text, references: state.resolve(references) }, isNew);
