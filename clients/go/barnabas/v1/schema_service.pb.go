@@ -151,9 +151,9 @@ type Schema struct {
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	// What it uses of other subjects.
 	References []*SchemaReference `protobuf:"bytes,3,rep,name=references,proto3" json:"references,omitempty"`
-	// Properties and tags of Confluent's data contracts, as JSON. Kept, and given back as they are.
+	// Properties and tags of Confluent's data contracts, as JSON. Absent in a registration: those of the latest version.
 	Metadata *string `protobuf:"bytes,4,opt,name=metadata,proto3,oneof" json:"metadata,omitempty"`
-	// Rules of Confluent's data contracts, as JSON. Kept, and given back as they are: clients run them.
+	// Rules of Confluent's data contracts, as JSON, which clients run. Absent in a registration: those of the latest version.
 	RuleSet       *string `protobuf:"bytes,5,opt,name=rule_set,json=ruleSet,proto3,oneof" json:"rule_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -306,7 +306,8 @@ type RegisterSchemaRequest struct {
 	Schema *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
 	// The id that it had in another registry. Only while the subject's mode is IMPORT.
 	Id *int32 `protobuf:"varint,3,opt,name=id,proto3,oneof" json:"id,omitempty"`
-	// The version that it had there. Only while the subject's mode is IMPORT.
+	// With `id`: the version that it had there. Otherwise the next version, or the registration fails with INVALID_SCHEMA;
+	// or -1, to register the schema unless it is the latest version.
 	Version       *int32 `protobuf:"varint,4,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -550,7 +551,9 @@ type GetSchemaRequest struct {
 	// As records carry it.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text.
-	Serialized    bool `protobuf:"varint,2,opt,name=serialized,proto3" json:"serialized,omitempty"`
+	Serialized bool `protobuf:"varint,2,opt,name=serialized,proto3" json:"serialized,omitempty"`
+	// Of an Avro schema: a text that includes the types of its references. Default: false.
+	Resolved      *bool `protobuf:"varint,3,opt,name=resolved,proto3,oneof" json:"resolved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -599,13 +602,22 @@ func (x *GetSchemaRequest) GetSerialized() bool {
 	return false
 }
 
+func (x *GetSchemaRequest) GetResolved() bool {
+	if x != nil && x.Resolved != nil {
+		return *x.Resolved
+	}
+	return false
+}
+
 // A schema.
 type GetSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The schema.
 	Schema *Schema `protobuf:"bytes,1,opt,name=schema,proto3" json:"schema,omitempty"`
 	// Where it is registered, as far as the caller may describe the topics.
-	Versions      []*SchemaVersion `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	Versions []*SchemaVersion `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	// The highest id that the registry has assigned.
+	MaxId         *int32 `protobuf:"varint,3,opt,name=max_id,json=maxId,proto3,oneof" json:"max_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,6 +666,13 @@ func (x *GetSchemaResponse) GetVersions() []*SchemaVersion {
 	return nil
 }
 
+func (x *GetSchemaResponse) GetMaxId() int32 {
+	if x != nil && x.MaxId != nil {
+		return *x.MaxId
+	}
+	return 0
+}
+
 // Asks for a version of a subject.
 type GetSchemaVersionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -664,7 +683,9 @@ type GetSchemaVersionRequest struct {
 	// Also a version that is deleted, but not for good.
 	IncludeDeleted bool `protobuf:"varint,3,opt,name=include_deleted,json=includeDeleted,proto3" json:"include_deleted,omitempty"`
 	// Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text.
-	Serialized    bool `protobuf:"varint,4,opt,name=serialized,proto3" json:"serialized,omitempty"`
+	Serialized bool `protobuf:"varint,4,opt,name=serialized,proto3" json:"serialized,omitempty"`
+	// Of an Avro schema: a text that includes the types of its references. Default: false.
+	Resolved      *bool `protobuf:"varint,5,opt,name=resolved,proto3,oneof" json:"resolved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -723,6 +744,13 @@ func (x *GetSchemaVersionRequest) GetIncludeDeleted() bool {
 func (x *GetSchemaVersionRequest) GetSerialized() bool {
 	if x != nil {
 		return x.Serialized
+	}
+	return false
+}
+
+func (x *GetSchemaVersionRequest) GetResolved() bool {
+	if x != nil && x.Resolved != nil {
+		return *x.Resolved
 	}
 	return false
 }
@@ -1177,7 +1205,11 @@ type GetSchemaConfigResponse struct {
 	// Whether the subject has a compatibility level of its own; of all subjects: whether it was ever set.
 	HasCompatibility bool `protobuf:"varint,3,opt,name=has_compatibility,json=hasCompatibility,proto3" json:"has_compatibility,omitempty"`
 	// The same of the mode.
-	HasMode       bool `protobuf:"varint,4,opt,name=has_mode,json=hasMode,proto3" json:"has_mode,omitempty"`
+	HasMode bool `protobuf:"varint,4,opt,name=has_mode,json=hasMode,proto3" json:"has_mode,omitempty"`
+	// The other settings in force, as a JSON object with Confluent's names (docs/schemas.md). Absent: none.
+	Options *string `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	// Those of them that are set on the subject itself, in the same form.
+	OwnOptions    *string `protobuf:"bytes,6,opt,name=own_options,json=ownOptions,proto3,oneof" json:"own_options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1240,6 +1272,20 @@ func (x *GetSchemaConfigResponse) GetHasMode() bool {
 	return false
 }
 
+func (x *GetSchemaConfigResponse) GetOptions() string {
+	if x != nil && x.Options != nil {
+		return *x.Options
+	}
+	return ""
+}
+
+func (x *GetSchemaConfigResponse) GetOwnOptions() string {
+	if x != nil && x.OwnOptions != nil {
+		return *x.OwnOptions
+	}
+	return ""
+}
+
 // Changes settings; absent ones stay.
 type AlterSchemaConfigRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1250,7 +1296,10 @@ type AlterSchemaConfigRequest struct {
 	// The new mode. Empty: as all subjects have it, or READWRITE for all.
 	Mode *string `protobuf:"bytes,3,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// Lets a subject that has schemas change to IMPORT.
-	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	// Other settings to change, as a JSON object with Confluent's names; null removes one. An unsupported one is
+	// INVALID_REQUEST.
+	Options       *string `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1311,6 +1360,13 @@ func (x *AlterSchemaConfigRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *AlterSchemaConfigRequest) GetOptions() string {
+	if x != nil && x.Options != nil {
+		return *x.Options
+	}
+	return ""
 }
 
 // The settings are changed.
@@ -1391,24 +1447,30 @@ const file_barnabas_v1_schema_service_proto_rawDesc = "" +
 	"\x0finclude_deleted\x18\x03 \x01(\bR\x0eincludeDeleted\"y\n" +
 	"\x14LookupSchemaResponse\x124\n" +
 	"\aversion\x18\x01 \x01(\v2\x1a.barnabas.v1.SchemaVersionR\aversion\x12+\n" +
-	"\x06schema\x18\x02 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\"B\n" +
+	"\x06schema\x18\x02 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\"p\n" +
 	"\x10GetSchemaRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x1e\n" +
 	"\n" +
 	"serialized\x18\x02 \x01(\bR\n" +
-	"serialized\"x\n" +
+	"serialized\x12\x1f\n" +
+	"\bresolved\x18\x03 \x01(\bH\x00R\bresolved\x88\x01\x01B\v\n" +
+	"\t_resolved\"\x9f\x01\n" +
 	"\x11GetSchemaResponse\x12+\n" +
 	"\x06schema\x18\x01 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\x126\n" +
-	"\bversions\x18\x02 \x03(\v2\x1a.barnabas.v1.SchemaVersionR\bversions\"\xa7\x01\n" +
+	"\bversions\x18\x02 \x03(\v2\x1a.barnabas.v1.SchemaVersionR\bversions\x12\x1a\n" +
+	"\x06max_id\x18\x03 \x01(\x05H\x00R\x05maxId\x88\x01\x01B\t\n" +
+	"\a_max_id\"\xd5\x01\n" +
 	"\x17GetSchemaVersionRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\x05H\x00R\aversion\x88\x01\x01\x12'\n" +
 	"\x0finclude_deleted\x18\x03 \x01(\bR\x0eincludeDeleted\x12\x1e\n" +
 	"\n" +
 	"serialized\x18\x04 \x01(\bR\n" +
-	"serializedB\n" +
+	"serialized\x12\x1f\n" +
+	"\bresolved\x18\x05 \x01(\bH\x01R\bresolved\x88\x01\x01B\n" +
 	"\n" +
-	"\b_version\"\xbe\x01\n" +
+	"\b_versionB\v\n" +
+	"\t_resolved\"\xbe\x01\n" +
 	"\x18GetSchemaVersionResponse\x124\n" +
 	"\aversion\x18\x01 \x01(\v2\x1a.barnabas.v1.SchemaVersionR\aversion\x12+\n" +
 	"\x06schema\x18\x02 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\x12?\n" +
@@ -1438,19 +1500,28 @@ const file_barnabas_v1_schema_service_proto_rawDesc = "" +
 	"\x15DeleteSchemasResponse\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\x05R\bversions\"2\n" +
 	"\x16GetSchemaConfigRequest\x12\x18\n" +
-	"\asubject\x18\x01 \x01(\tR\asubject\"\x9b\x01\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\"\xfc\x01\n" +
 	"\x17GetSchemaConfigResponse\x12$\n" +
 	"\rcompatibility\x18\x01 \x01(\tR\rcompatibility\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12+\n" +
 	"\x11has_compatibility\x18\x03 \x01(\bR\x10hasCompatibility\x12\x19\n" +
-	"\bhas_mode\x18\x04 \x01(\bR\ahasMode\"\xa9\x01\n" +
+	"\bhas_mode\x18\x04 \x01(\bR\ahasMode\x12\x1d\n" +
+	"\aoptions\x18\x05 \x01(\tH\x00R\aoptions\x88\x01\x01\x12$\n" +
+	"\vown_options\x18\x06 \x01(\tH\x01R\n" +
+	"ownOptions\x88\x01\x01B\n" +
+	"\n" +
+	"\b_optionsB\x0e\n" +
+	"\f_own_options\"\xd4\x01\n" +
 	"\x18AlterSchemaConfigRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12)\n" +
 	"\rcompatibility\x18\x02 \x01(\tH\x00R\rcompatibility\x88\x01\x01\x12\x17\n" +
 	"\x04mode\x18\x03 \x01(\tH\x01R\x04mode\x88\x01\x01\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05forceB\x10\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\x12\x1d\n" +
+	"\aoptions\x18\x05 \x01(\tH\x02R\aoptions\x88\x01\x01B\x10\n" +
 	"\x0e_compatibilityB\a\n" +
-	"\x05_mode\"\x1b\n" +
+	"\x05_modeB\n" +
+	"\n" +
+	"\b_options\"\x1b\n" +
 	"\x19AlterSchemaConfigResponse*o\n" +
 	"\n" +
 	"SchemaType\x12\x1b\n" +
@@ -1556,9 +1627,12 @@ func file_barnabas_v1_schema_service_proto_init() {
 	}
 	file_barnabas_v1_schema_service_proto_msgTypes[1].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[3].OneofWrappers = []any{}
+	file_barnabas_v1_schema_service_proto_msgTypes[7].OneofWrappers = []any{}
+	file_barnabas_v1_schema_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[9].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[13].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[15].OneofWrappers = []any{}
+	file_barnabas_v1_schema_service_proto_msgTypes[18].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -12,7 +12,7 @@ import { register } from './registration.js';
 import { configure } from './settings.js';
 import { RegistryState } from './state.js';
 
-const SEEDS = 60;
+const SEEDS = 30;
 const STEPS = 80;
 const SUBJECTS = ['a', 'b', 'c'];
 

@@ -37,11 +37,11 @@ export interface Schema {
   text: string;
   /** What it uses of other subjects. */
   references: SchemaReference[];
-  /** Properties and tags of Confluent's data contracts, as JSON. Kept, and given back as they are. */
+  /** Properties and tags of Confluent's data contracts, as JSON. Absent in a registration: those of the latest version. */
   metadata?:
     | string
     | undefined;
-  /** Rules of Confluent's data contracts, as JSON. Kept, and given back as they are: clients run them. */
+  /** Rules of Confluent's data contracts, as JSON, which clients run. Absent in a registration: those of the latest version. */
   ruleSet?: string | undefined;
 }
 
@@ -69,7 +69,10 @@ export interface RegisterSchemaRequest {
   id?:
     | number
     | undefined;
-  /** The version that it had there. Only while the subject's mode is IMPORT. */
+  /**
+   * With `id`: the version that it had there. Otherwise the next version, or the registration fails with INVALID_SCHEMA;
+   * or -1, to register the schema unless it is the latest version.
+   */
   version?: number | undefined;
 }
 
@@ -111,6 +114,8 @@ export interface GetSchemaRequest {
   id: number;
   /** Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text. */
   serialized: boolean;
+  /** Of an Avro schema: a text that includes the types of its references. Default: false. */
+  resolved?: boolean | undefined;
 }
 
 /** A schema. */
@@ -121,6 +126,8 @@ export interface GetSchemaResponse {
     | undefined;
   /** Where it is registered, as far as the caller may describe the topics. */
   versions: SchemaVersion[];
+  /** The highest id that the registry has assigned. */
+  maxId?: number | undefined;
 }
 
 /** Asks for a version of a subject. */
@@ -135,6 +142,8 @@ export interface GetSchemaVersionRequest {
   includeDeleted: boolean;
   /** Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text. */
   serialized: boolean;
+  /** Of an Avro schema: a text that includes the types of its references. Default: false. */
+  resolved?: boolean | undefined;
 }
 
 /** A version of a subject. */
@@ -219,6 +228,12 @@ export interface GetSchemaConfigResponse {
   hasCompatibility: boolean;
   /** The same of the mode. */
   hasMode: boolean;
+  /** The other settings in force, as a JSON object with Confluent's names (docs/schemas.md). Absent: none. */
+  options?:
+    | string
+    | undefined;
+  /** Those of them that are set on the subject itself, in the same form. */
+  ownOptions?: string | undefined;
 }
 
 /** Changes settings; absent ones stay. */
@@ -235,6 +250,11 @@ export interface AlterSchemaConfigRequest {
     | undefined;
   /** Lets a subject that has schemas change to IMPORT. */
   force: boolean;
+  /**
+   * Other settings to change, as a JSON object with Confluent's names; null removes one. An unsupported one is
+   * INVALID_REQUEST.
+   */
+  options?: string | undefined;
 }
 
 /** The settings are changed. */
@@ -745,7 +765,7 @@ export const LookupSchemaResponse = {
 };
 
 function createBaseGetSchemaRequest(): GetSchemaRequest {
-  return { id: 0, serialized: false };
+  return { id: 0, serialized: false, resolved: undefined };
 }
 
 export const GetSchemaRequest = {
@@ -755,6 +775,9 @@ export const GetSchemaRequest = {
     }
     if (message.serialized !== false) {
       writer.uint32(16).bool(message.serialized);
+    }
+    if (message.resolved !== undefined) {
+      writer.uint32(24).bool(message.resolved);
     }
     return writer;
   },
@@ -780,6 +803,13 @@ export const GetSchemaRequest = {
 
           message.serialized = reader.bool();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.resolved = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -796,12 +826,13 @@ export const GetSchemaRequest = {
     const message = createBaseGetSchemaRequest();
     message.id = object.id ?? 0;
     message.serialized = object.serialized ?? false;
+    message.resolved = object.resolved ?? undefined;
     return message;
   },
 };
 
 function createBaseGetSchemaResponse(): GetSchemaResponse {
-  return { schema: undefined, versions: [] };
+  return { schema: undefined, versions: [], maxId: undefined };
 }
 
 export const GetSchemaResponse = {
@@ -811,6 +842,9 @@ export const GetSchemaResponse = {
     }
     for (const v of message.versions) {
       SchemaVersion.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.maxId !== undefined) {
+      writer.uint32(24).int32(message.maxId);
     }
     return writer;
   },
@@ -836,6 +870,13 @@ export const GetSchemaResponse = {
 
           message.versions.push(SchemaVersion.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.maxId = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -854,12 +895,13 @@ export const GetSchemaResponse = {
       ? Schema.fromPartial(object.schema)
       : undefined;
     message.versions = object.versions?.map((e) => SchemaVersion.fromPartial(e)) || [];
+    message.maxId = object.maxId ?? undefined;
     return message;
   },
 };
 
 function createBaseGetSchemaVersionRequest(): GetSchemaVersionRequest {
-  return { subject: "", version: undefined, includeDeleted: false, serialized: false };
+  return { subject: "", version: undefined, includeDeleted: false, serialized: false, resolved: undefined };
 }
 
 export const GetSchemaVersionRequest = {
@@ -875,6 +917,9 @@ export const GetSchemaVersionRequest = {
     }
     if (message.serialized !== false) {
       writer.uint32(32).bool(message.serialized);
+    }
+    if (message.resolved !== undefined) {
+      writer.uint32(40).bool(message.resolved);
     }
     return writer;
   },
@@ -914,6 +959,13 @@ export const GetSchemaVersionRequest = {
 
           message.serialized = reader.bool();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.resolved = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -932,6 +984,7 @@ export const GetSchemaVersionRequest = {
     message.version = object.version ?? undefined;
     message.includeDeleted = object.includeDeleted ?? false;
     message.serialized = object.serialized ?? false;
+    message.resolved = object.resolved ?? undefined;
     return message;
   },
 };
@@ -1403,7 +1456,14 @@ export const GetSchemaConfigRequest = {
 };
 
 function createBaseGetSchemaConfigResponse(): GetSchemaConfigResponse {
-  return { compatibility: "", mode: "", hasCompatibility: false, hasMode: false };
+  return {
+    compatibility: "",
+    mode: "",
+    hasCompatibility: false,
+    hasMode: false,
+    options: undefined,
+    ownOptions: undefined,
+  };
 }
 
 export const GetSchemaConfigResponse = {
@@ -1419,6 +1479,12 @@ export const GetSchemaConfigResponse = {
     }
     if (message.hasMode !== false) {
       writer.uint32(32).bool(message.hasMode);
+    }
+    if (message.options !== undefined) {
+      writer.uint32(42).string(message.options);
+    }
+    if (message.ownOptions !== undefined) {
+      writer.uint32(50).string(message.ownOptions);
     }
     return writer;
   },
@@ -1458,6 +1524,20 @@ export const GetSchemaConfigResponse = {
 
           message.hasMode = reader.bool();
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.options = reader.string();
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.ownOptions = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1476,12 +1556,14 @@ export const GetSchemaConfigResponse = {
     message.mode = object.mode ?? "";
     message.hasCompatibility = object.hasCompatibility ?? false;
     message.hasMode = object.hasMode ?? false;
+    message.options = object.options ?? undefined;
+    message.ownOptions = object.ownOptions ?? undefined;
     return message;
   },
 };
 
 function createBaseAlterSchemaConfigRequest(): AlterSchemaConfigRequest {
-  return { subject: "", compatibility: undefined, mode: undefined, force: false };
+  return { subject: "", compatibility: undefined, mode: undefined, force: false, options: undefined };
 }
 
 export const AlterSchemaConfigRequest = {
@@ -1497,6 +1579,9 @@ export const AlterSchemaConfigRequest = {
     }
     if (message.force !== false) {
       writer.uint32(32).bool(message.force);
+    }
+    if (message.options !== undefined) {
+      writer.uint32(42).string(message.options);
     }
     return writer;
   },
@@ -1536,6 +1621,13 @@ export const AlterSchemaConfigRequest = {
 
           message.force = reader.bool();
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.options = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1554,6 +1646,7 @@ export const AlterSchemaConfigRequest = {
     message.compatibility = object.compatibility ?? undefined;
     message.mode = object.mode ?? undefined;
     message.force = object.force ?? false;
+    message.options = object.options ?? undefined;
     return message;
   },
 };
