@@ -97,6 +97,29 @@ test('compatibility and modes are asked for and set', async () => {
   expect(await ask('GET /mode')).toEqual([200, { mode: 'READWRITE' }]);
 });
 
+test('data contracts, formats and the default context work as in Confluent’s API', async () => {
+  const at = '/subjects/d-value';
+  const defaultMetadata = { properties: { major: '1' } };
+  const config = { compatibilityGroup: 'major', defaultMetadata };
+  expect(await ask('PUT /config/d-value', { ...config, alias: null })).toEqual([200, config]);
+  expect(await ask('GET /config/d-value')).toEqual([200, config]);
+  const first = { schema: text('d'), version: 1, metadata: defaultMetadata };
+  expect(await ask(`POST ${at}/versions`, { schema: text('d') })).toMatchObject([200, first]);
+  const references = [{ name: 'Order', subject: 'd-value', version: 1 }];
+  const second = { schema: '["null","Order"]', references, metadata: { properties: { major: '2' } } };
+  expect(await ask(`POST ${at}/versions`, second)).toMatchObject([200, { version: 2 }]);
+  expect(await ask(`GET ${at}/metadata?key=major&value=1`)).toMatchObject([200, first]);
+  expect(await ask(`GET ${at}/metadata?key=major&value=3`)).toMatchObject([404, { error_code: 40403 }]);
+  expect(await ask(`GET ${at}/versions/2/schema?format=resolved`)).toEqual([200, ['null', JSON.parse(text('d'))]]);
+  expect(await ask('DELETE /contexts/:.:/subjects/:.:d-value/versions/2')).toEqual([200, 2]);
+  expect(await ask(`GET ${at}/versions?deleted=true&deletedAsNegative=true`)).toEqual([200, [1, -2]]);
+  expect(await ask('GET /subjects?subjectPrefix=:*:d-')).toEqual([200, ['d-value']]);
+  const invalid = await ask(`POST /compatibility${at}/versions?verbose=true`, { schema: '{' });
+  expect(invalid).toMatchObject([200, { is_compatible: false }]);
+  expect(await ask('DELETE /config/d-value')).toEqual([200, config]);
+  expect(await ask('DELETE /config/d-value')).toMatchObject([404, { error_code: 40401 }]);
+});
+
 test.each<[what: string, body: object | string | undefined, code: number]>([
   ['GET /subjects/none/versions', undefined, 40401],
   ['GET /subjects/orders-value/versions/99', undefined, 40402],
@@ -113,6 +136,14 @@ test.each<[what: string, body: object | string | undefined, code: number]>([
   ['POST /subjects/orders-value/versions', { schema: '['.repeat(100_000) + ']'.repeat(100_000) }, 42201],
   ['PUT /config', { compatibility: 'SOME' }, 42203],
   ['PUT /mode', {}, 42204],
+  ['PUT /config/orders-value', { alias: 'other' }, 42203],
+  ['GET /subjects/:.other:orders-value/versions', undefined, 42208],
+  ['GET /contexts/.other/subjects', undefined, 42208],
+  ['GET /schemas/ids/1?subject=:.other:', undefined, 42208],
+  ['GET /schemas/ids/1?format=ignore_extensions', undefined, 42205],
+  ['POST /subjects/orders-value/versions', { schema, propagateSchemaTags: true }, 42205],
+  ['POST /subjects/orders-value/versions', { schema, version: 1.5 }, 42201],
+  ['POST /compatibility/subjects/none/versions/3', { schema }, 40402],
 ])('%s with %j is refused with %i', async (what, body, code) => {
   expect(await ask(what, body)).toMatchObject([Number(String(code).slice(0, 3)), { error_code: code }]);
 });
