@@ -30,7 +30,8 @@ export interface SerdesOf<K, V> {
   readonly value: Serde<V>;
 }
 
-const TEXT: SerdesOf<string, string> = { key: Serdes.string, value: Serdes.string };
+const TEXT = Serdes.string as Serde<unknown>;
+const orText = ({ key = TEXT, value = TEXT }: Partial<SerdesOf<unknown, unknown>>) => ({ key, value });
 
 export class TopologyTestDriver {
   readonly #running: MemoryTopology;
@@ -49,11 +50,11 @@ export class TopologyTestDriver {
 
   /** A topic that the topology reads. Without serdes, keys and values are text. */
   createInputTopic(topic: string): TestInputTopic<string, string>;
-  createInputTopic<K, V>(topic: string, serdes: SerdesOf<K, V>): TestInputTopic<K, V>;
-  createInputTopic(topic: string, serdes: SerdesOf<unknown, unknown> = TEXT as never): never {
+  createInputTopic<K = string, V = string>(topic: string, serdes: Partial<SerdesOf<K, V>>): TestInputTopic<K, V>;
+  createInputTopic(topic: string, serdes: Partial<SerdesOf<unknown, unknown>> = {}): never {
     this.topology.discover([topic]);
     return new TestInputTopic(
-      serdes,
+      orText(serdes),
       () => this.#running.now,
       (record) => this.#running.take({ topic, ...record }),
     ) as never;
@@ -61,9 +62,9 @@ export class TopologyTestDriver {
 
   /** A topic that the topology writes. */
   createOutputTopic(topic: string): TestOutputTopic<string, string>;
-  createOutputTopic<K, V>(topic: string, serdes: SerdesOf<K, V>): TestOutputTopic<K, V>;
-  createOutputTopic(topic: string, serdes: SerdesOf<unknown, unknown> = TEXT as never): never {
-    return new TestOutputTopic(serdes, () => this.#outputOf(topic)) as never;
+  createOutputTopic<K = string, V = string>(topic: string, serdes: Partial<SerdesOf<K, V>>): TestOutputTopic<K, V>;
+  createOutputTopic(topic: string, serdes: Partial<SerdesOf<unknown, unknown>> = {}): never {
+    return new TestOutputTopic(orText(serdes), () => this.#outputOf(topic)) as never;
   }
 
   /** Every topic that has been written to. */

@@ -11,7 +11,7 @@ import type { StateBuffer } from '../state/state-buffer.js';
 import { KeyValueStore, SessionStore, WindowStore } from '../state/stores.js';
 import { VersionedKeyValueStore } from '../state/versioned-store.js';
 import { Topology } from '../topology/graph.js';
-import type { SinkOptions, StoreSpec } from '../topology/nodes.js';
+import type { SinkOptions, SourceOptions, StoreSpec } from '../topology/nodes.js';
 import { mergeRepartitions } from './merge-repartitions.js';
 import type { KeyChange } from './merge-repartitions.js';
 import { partitioningSerde } from './default-partition.js';
@@ -53,6 +53,9 @@ export class Build {
   /** Sources of repartition topics. */
   readonly #nullKeysWanted = new Set<string>();
 
+  /** The first source of each list of topics, or pattern, that streams read. */
+  readonly #streamSources = new Map<string, string>();
+
   constructor(private readonly optimizations: readonly Optimization[] = []) {}
 
   isOn(optimization: Optimization): boolean {
@@ -76,6 +79,16 @@ export class Build {
       );
     }
     return given;
+  }
+
+  /** Returns the node that the stream continues from. Streams of the same topics share one subscription. */
+  addStreamSource(name: string, topics: readonly string[] | RegExp, options: SourceOptions): string {
+    const subscription = topics instanceof RegExp ? String(topics) : JSON.stringify([...new Set(topics)].sort());
+    const first = this.#streamSources.get(subscription);
+    if (first !== undefined) return this.topology.shareSource(first, name, options);
+    this.topology.addSource(name, topics, options);
+    this.#streamSources.set(subscription, name);
+    return name;
   }
 
   atLast(finish: () => void): void {

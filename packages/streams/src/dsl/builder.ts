@@ -10,12 +10,14 @@ import type { AnyProcessor, Processor } from '../topology/processor.js';
 import { Build, isVersioned, storedTraits, storeOnDemand } from './build.js';
 import type { AnyMaterialized, AnySerde, Optimization } from './build.js';
 import { GlobalKTable } from './global-table.js';
-import type { Consumed, Logging, Materialized } from './options.js';
+import type { Logging, Materialized, SourceSettings } from './options.js';
 import { KStream } from './stream.js';
 import { KTable } from './table.js';
 import type { WithDeletions } from './table.js';
 
-const TEXT: Consumed<string, string> = { key: Serdes.string, value: Serdes.string };
+type AnySettings = SourceSettings<unknown, unknown>;
+
+const TEXT = Serdes.string as AnySerde;
 
 export interface StreamsBuilderOptions {
   /**
@@ -59,14 +61,18 @@ export class StreamsBuilder {
 
   /**
    * The records of one topic or several, or of all whose whole name matches a pattern, also of those that are made later.
-   * Without serdes, keys and values are text.
+   * Keys and values without a serde are text. The same topics, or the same pattern, may be read by several streams.
    */
   stream(topics: string | readonly string[] | RegExp): KStream<string, string>;
-  stream<K, V>(topics: string | readonly string[] | RegExp, consumed: Consumed<K, V>): KStream<K, V>;
-  stream(topics: string | readonly string[] | RegExp, consumed: Consumed<unknown, unknown> = TEXT as never): never {
+  stream<K = string, V = string>(
+    topics: string | readonly string[] | RegExp,
+    consumed: SourceSettings<K, V>,
+  ): KStream<K, V>;
+  stream(topics: string | readonly string[] | RegExp, consumed: AnySettings = {}): never {
     const list = typeof topics === 'string' ? [topics] : topics;
-    const node = this.#build.named(consumed.name, 'KSTREAM-SOURCE-');
-    const { key, value } = this.#addSource(node, list, consumed);
+    const options = optionsOf(consumed);
+    const { key, value } = options;
+    const node = this.#build.addStreamSource(this.#build.named(consumed.name, 'KSTREAM-SOURCE-'), list, options);
     return new KStream(this.#build, {
       node,
       key,
@@ -78,18 +84,20 @@ export class StreamsBuilder {
 
   /** The newest value of each key of a topic. It is kept in a store where an operator needs it, or when it is named. */
   table(topic: string): KTable<string, string> & WithDeletions;
-  table<K, V>(topic: string, consumed: Consumed<K, V>, materialized?: Materialized<K, V>): KTable<K, V> & WithDeletions;
-  table(
+  table<K = string, V = string>(
     topic: string,
-    consumed: Consumed<unknown, unknown> = TEXT as never,
-    materialized: AnyMaterialized = {},
-  ): never {
+    consumed: SourceSettings<K, V>,
+    materialized?: Materialized<K, V>,
+  ): KTable<K, V> & WithDeletions;
+  table(topic: string, consumed: AnySettings = {}, materialized: AnyMaterialized = {}): never {
     const build = this.#build;
     const generated = build.next(`${topic}-STATE-STORE-`);
     const name = materialized.name ?? generated;
     const source = build.named(consumed.name, 'KSTREAM-SOURCE-');
     const node = consumed.name === undefined ? build.next('KTABLE-SOURCE-') : `${consumed.name}-table-source`;
-    const serdes = this.#addSource(source, [topic], consumed);
+    const options = optionsOf(consumed, materialized);
+    const serdes = { key: options.key, value: options.value };
+    build.topology.addSource(source, [topic], options);
 
     const spec = build.keyValueStore(name, materialized, serdes as never);
     const store = storeOnDemand(build, node, spec, materialized);
@@ -106,21 +114,20 @@ export class StreamsBuilder {
 
   /** A table that every instance keeps whole. */
   globalTable(topic: string): GlobalKTable<string, string>;
-  globalTable<K, V>(topic: string, consumed: Consumed<K, V>, materialized?: Materialized<K, V>): GlobalKTable<K, V>;
-  globalTable(
+  globalTable<K = string, V = string>(
     topic: string,
-    consumed: Consumed<unknown, unknown> = TEXT as never,
-    materialized: AnyMaterialized = {},
-  ): never {
+    consumed: SourceSettings<K, V>,
+    materialized?: Materialized<K, V>,
+  ): GlobalKTable<K, V>;
+  globalTable(topic: string, consumed: AnySettings = {}, materialized: AnyMaterialized = {}): never {
     if (isVersioned(materialized)) throw new StreamsError('TOPOLOGY', 'a global table has no history');
     const build = this.#build;
     const generated = build.next(`${topic}-STATE-STORE-`);
     const name = materialized.name ?? generated;
     const source = build.next('KSTREAM-SOURCE-');
     const node = build.next('KTABLE-SOURCE-');
-    const [key, value] = [consumed.key as AnySerde, consumed.value as AnySerde];
-    const spec = build.keyValueStore(name, materialized, { key, value } as never);
-    const options = { key, value, timestampExtractor: consumed.timestampExtractor, offsetReset: 'earliest' as const };
+    const options = { ...optionsOf(consumed, materialized), offsetReset: 'earliest' as const };
+    const spec = build.keyValueStore(name, materialized, options as never);
     build.topology.addGlobalStore(spec, source, topic, options, node, () => tableSource(() => name, storedTraits()));
     return new GlobalKTable(storeView(name), name) as never;
   }
@@ -135,18 +142,17 @@ export class StreamsBuilder {
    * A store of the application that every instance keeps whole: the processor puts each record of the topic into it, and
    * does nothing else. All processors may read it.
    */
-  addGlobalStore<K, V>(
+  addGlobalStore<K = string, V = string>(
     store: StoreSpec,
     topic: string,
-    consumed: Consumed<K, V>,
+    consumed: SourceSettings<K, V>,
     supply: () => Processor<K, V, never, never>,
   ): this {
     const build = this.#build;
     const source = build.named(consumed.name, 'KSTREAM-SOURCE-');
     const node = build.next('KTABLE-SOURCE-');
-    const { key, value, timestampExtractor } = consumed;
-    const options = { key: key as AnySerde, value: value as AnySerde, timestampExtractor, offsetReset: 'earliest' };
-    build.topology.addGlobalStore(store, source, topic, options as SourceOptions, node, supply as () => AnyProcessor);
+    const options = { ...optionsOf(consumed as AnySettings), offsetReset: 'earliest' as const };
+    build.topology.addGlobalStore(store, source, topic, options, node, supply as () => AnyProcessor);
     return this;
   }
 
@@ -154,42 +160,30 @@ export class StreamsBuilder {
    * A store that the application only reads (KIP-813), of the topic's partition that a task has. It has no changelog: the
    * processor puts each record of the topic into it, and does nothing else.
    */
-  addReadOnlyStateStore<K, V>(
+  addReadOnlyStateStore<K = string, V = string>(
     store: StoreSpec,
     topic: string,
-    consumed: Consumed<K, V>,
+    consumed: SourceSettings<K, V>,
     supply: () => Processor<K, V, never, never>,
   ): this {
     const build = this.#build;
     const source = build.named(consumed.name, 'KSTREAM-SOURCE-');
     const node = build.next('KTABLE-SOURCE-');
-    const { key, value, timestampExtractor } = consumed;
-    const options = { key: key as AnySerde, value: value as AnySerde, timestampExtractor, offsetReset: 'earliest' };
+    const options = { ...optionsOf(consumed as AnySettings), offsetReset: 'earliest' as const };
     const { topology } = build;
-    topology.addReadOnlyStateStore(store, source, topic, options as SourceOptions, node, supply as () => AnyProcessor);
+    topology.addReadOnlyStateStore(store, source, topic, options, node, supply as () => AnyProcessor);
     return this;
   }
 
   build(): Topology {
     return this.#build.finish();
   }
+}
 
-  #addSource(
-    node: string,
-    topics: readonly string[] | RegExp,
-    consumed: Consumed<unknown, unknown>,
-  ): { key: AnySerde; value: AnySerde } {
-    const [key, value] = [consumed.key, consumed.value] as unknown as [
-      Serde<unknown> | undefined,
-      Serde<unknown> | undefined,
-    ];
-    if (key === undefined || value === undefined) {
-      throw new StreamsError('TOPOLOGY', `the source of ${String(topics)} needs the serdes of its keys and values`);
-    }
-    const { timestampExtractor, offsetReset } = consumed;
-    this.#build.topology.addSource(node, topics, { key, value, timestampExtractor, offsetReset });
-    return { key, value };
-  }
+/** A serde that the source lacks is that of its store, as in Kafka Streams, or else that of text. */
+function optionsOf(consumed: AnySettings, stored: AnyMaterialized = {}): SourceOptions {
+  const { key = stored.key ?? TEXT, value = stored.value ?? TEXT, timestampExtractor, offsetReset } = consumed;
+  return { key, value, timestampExtractor, offsetReset };
 }
 
 /** Stores for processors of the application. */

@@ -24,6 +24,9 @@ export interface Consumed<K, V> extends Named {
   readonly offsetReset?: 'earliest' | 'latest' | undefined;
 }
 
+/** The options of a source as callers give them. A serde that is left out is that of text. */
+export interface SourceSettings<K, V> extends SerdePair<K, V>, Omit<Consumed<K, V>, 'key' | 'value'> {}
+
 /** Of a sink. Without serdes, those of the stream; without them, text and bytes as they are and the rest as JSON. */
 export interface Produced<K, V> extends SerdePair<K, V>, Named {
   readonly partitioner?: ((topic: string, key: K, value: V | null, partitions: number) => number) | undefined;

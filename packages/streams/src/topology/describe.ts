@@ -31,7 +31,9 @@ export class TopologyDescription {
       if (within.length > 0) lines.push(`  subgraph s${id} ["sub-topology ${id}"]`, ...within, '  end');
       for (const node of nodes) {
         if (node.kind === 'source') {
-          for (const from of node.pattern === undefined ? node.topics : [node.pattern.source])
+          const shared = nodes.find(({ name }) => name === node.shares);
+          const { topics: names, pattern } = shared?.kind === 'source' ? shared : node;
+          for (const from of pattern === undefined ? names : [pattern.source])
             for (const child of node.children) lines.push(`  ${topic(from)} --> ${target(child, nodes, idOf, topic)}`);
           continue;
         }
@@ -76,6 +78,7 @@ function nodeText(node: GraphNode): string {
   const from = `      <-- ${list([...new Set(node.parents)])}\n`;
   switch (node.kind) {
     case 'source':
+      if (node.shares !== undefined) return `    Source: ${node.name} (topics of ${node.shares})\n${to}`;
       const topics = node.pattern === undefined ? `[${node.topics.toSorted().join(', ')}]` : node.pattern.source;
       return `    Source: ${node.name} (topics: ${topics})\n${to}`;
     case 'processor':

@@ -15,6 +15,7 @@ import type {
   SubTopology,
   TopicNameExtractor,
 } from './nodes.js';
+import { Serdes } from '../serdes.js';
 import type { Serde } from '../serdes.js';
 import type { AnyProcessor } from './processor.js';
 
@@ -29,15 +30,27 @@ export class Topology {
   readonly #copartitioned: (readonly string[])[] = [];
 
   /** `topics` are names, or a pattern that whole names match. */
-  addSource(name: string, topics: readonly string[] | RegExp, options: SourceOptions): this {
+  addSource(name: string, topics: readonly string[] | RegExp, given: Partial<SourceOptions> = {}): this {
+    const text = Serdes.string as Serde<unknown>;
+    const options = { ...given, key: given.key ?? text, value: given.value ?? text };
     if (topics instanceof RegExp) {
+      for (const other of this.#nodes.values()) {
+        if (other.kind !== 'source' || String(other.pattern) !== String(topics)) continue;
+        throw new StreamsError(
+          'TOPOLOGY',
+          `Source ${other.name} already reads the pattern ${topics}. Add the new nodes to that source.`,
+        );
+      }
       return this.#add({ kind: 'source', name, topics: [], pattern: topics, options, parents: [], children: [] });
     }
     if (topics.length === 0) throw new StreamsError('TOPOLOGY', `source ${name} reads no topic`);
     for (const topic of topics) {
       const other = this.sourceOf(topic);
       if (other !== undefined) {
-        throw new StreamsError('TOPOLOGY', `topic ${topic} is read by ${other.name} already: use that stream again`);
+        throw new StreamsError(
+          'TOPOLOGY',
+          `Source ${other.name} already reads topic ${topic}. Only streams of exactly the same topics can share one: use the existing stream or table.`,
+        );
       }
     }
     return this.#add({
@@ -49,6 +62,32 @@ export class Topology {
       parents: [],
       children: [],
     });
+  }
+
+  /** @internal Returns the node for another reader of a source's topics: the source itself, if both read alike. */
+  shareSource(source: string, name: string, options: SourceOptions): string {
+    const first = this.#nodes.get(source) as SourceNode;
+    const [one, other] = [first.options.offsetReset, options.offsetReset];
+    if (one !== undefined && other !== undefined && one !== other) {
+      throw new StreamsError(
+        'TOPOLOGY',
+        `Sources ${source} and ${name} read the same topics with offsetReset ${one} and ${other}. Give both the same.`,
+      );
+    }
+    this.#nodes.set(source, { ...first, options: { ...first.options, offsetReset: one ?? other } });
+    if ((['key', 'value', 'timestampExtractor'] as const).every((key) => first.options[key] === options[key]))
+      return source;
+    this.#add({
+      kind: 'source',
+      name,
+      topics: [],
+      pattern: undefined,
+      shares: source,
+      options,
+      parents: [],
+      children: [],
+    });
+    return name;
   }
 
   get hasPatterns(): boolean {
@@ -285,6 +324,7 @@ export class Topology {
     const owner = new Map<string, string>();
     for (const node of this.#nodes.values()) {
       for (const parent of node.parents) join(parent, node.name);
+      if (node.kind === 'source' && node.shares !== undefined) join(node.shares, node.name);
       if (node.kind !== 'processor') continue;
       for (const store of node.stores) {
         if (this.#globalStores.has(store)) continue;

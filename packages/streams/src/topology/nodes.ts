@@ -69,6 +69,8 @@ export interface SourceNode extends NodeBase {
   readonly topics: string[];
   /** Whole names of topics match it. */
   readonly pattern: RegExp | undefined;
+  /** Of a source without topics of its own: the source whose records it reads too, with its own options. */
+  readonly shares?: string;
   readonly options: SourceOptions;
 }
 

@@ -111,12 +111,17 @@ interface Running {
   close(): void;
 }
 
+interface RunningSource {
+  readonly node: SourceNode;
+  readonly running: Running;
+}
+
 export class StreamTask {
   readonly id: string;
   readonly #parts: TaskParts;
   readonly #stores = new Map<string, StateStore>();
   readonly #running = new Map<string, Running>();
-  readonly #sources = new Map<string, { node: SourceNode; running: Running }>();
+  readonly #sources = new Map<string, readonly RunningSource[]>();
   readonly #partitionTimes = new Map<string, number>();
   readonly #punctuations = new Punctuations();
   #streamTime = -1;
@@ -139,7 +144,7 @@ export class StreamTask {
   }
 
   reads(topic: string): boolean {
-    return this.#sourceOf(topic) !== undefined;
+    return this.#sourcesOf(topic) !== undefined;
   }
 
   /** Asynchronous steps that have not ended. */
@@ -159,15 +164,17 @@ export class StreamTask {
   /** Takes a record through the sub-topology. Throws when a failure ends the task. */
   process(input: InputRecord): void {
     this.#throwFailure();
-    const source = this.#sourceOf(input.topic);
-    if (source === undefined)
+    const sources = this.#sourcesOf(input.topic);
+    if (sources === undefined)
       throw new StreamsError('ILLEGAL_STATE', `task ${this.id} does not read topic ${input.topic}`);
-    const record = this.#read(source.node, input);
-    if (record !== undefined) {
-      this.#streamTime = Math.max(this.#streamTime, record.timestamp);
-      source.running.receive(record);
+    for (const { node, running } of sources) {
+      const record = this.#read(node, input);
+      if (record !== undefined) {
+        this.#streamTime = Math.max(this.#streamTime, record.timestamp);
+        running.receive(record);
+      }
+      this.#throwFailure();
     }
-    this.#throwFailure();
   }
 
   /** Runs punctuators that are due. Returns whether any ran. */
@@ -209,17 +216,17 @@ export class StreamTask {
   }
 
   /** Sources with a pattern get topics after the task was made. */
-  #sourceOf(topic: string): { node: SourceNode; running: Running } | undefined {
+  #sourcesOf(topic: string): readonly RunningSource[] | undefined {
     const known = this.#sources.get(topic);
     if (known !== undefined) return known;
-    for (const running of this.#running.values()) {
-      const { node } = running;
-      if (node.kind !== 'source' || !node.topics.includes(topic)) continue;
-      const found = { node, running };
-      this.#sources.set(topic, found);
-      return found;
-    }
-    return undefined;
+    const all = [...this.#running.values()].flatMap((running) =>
+      running.node.kind === 'source' ? [{ node: running.node, running }] : [],
+    );
+    const first = all.find(({ node }) => node.topics.includes(topic));
+    if (first === undefined) return undefined;
+    const found = [first, ...all.filter(({ node }) => node.shares === first.node.name)];
+    this.#sources.set(topic, found);
+    return found;
   }
 
   #start(node: GraphNode): void {

@@ -1,0 +1,66 @@
+/** Sources as Kafka Streams accepts them: the same topics twice, and only some of the serdes. */
+import { Serdes } from '../serdes.js';
+import { TopologyTestDriver } from '../test-driver.js';
+import { StreamsBuilder } from './builder.js';
+
+function outputs(builder: StreamsBuilder, value: string, ...topics: string[]): unknown[] {
+  const driver = new TopologyTestDriver(builder.build());
+  driver.createInputTopic('orders').pipeInput('k', value, 0);
+  return topics.map((topic) => driver.createOutputTopic(topic).readKeyValuesToList());
+}
+
+test.each<[string | string[] | RegExp, string | string[] | RegExp]>([
+  ['orders', ['orders']],
+  [
+    ['orders', 'returns'],
+    ['returns', 'orders'],
+  ],
+  [/ord.*/, /ord.*/],
+])('streams of %s and %s share one source', (first, second) => {
+  const builder = new StreamsBuilder();
+  builder.stream(first).to('bills');
+  builder.stream(second).to('parcels');
+  expect(String(builder.build().describe()).match(/Source:/g)).toHaveLength(1);
+  expect(outputs(builder, 'v', 'bills', 'parcels')).toEqual([[['k', 'v']], [['k', 'v']]]);
+});
+
+test('streams of one topic keep their own serdes, in one sub-topology', () => {
+  const builder = new StreamsBuilder();
+  builder
+    .stream('orders')
+    .mapValues((text) => `${text.length}`)
+    .to('lengths');
+  builder
+    .stream('orders', { value: Serdes.json<{ item: string }>() })
+    .mapValues(({ item }) => item)
+    .to('items');
+  expect(builder.build().subTopologies()).toHaveLength(1);
+  expect(outputs(builder, '{"item":"bolt"}', 'lengths', 'items')).toEqual([[['k', '15']], [['k', 'bolt']]]);
+});
+
+test('overlapping topics and conflicting reset policies are rejected', () => {
+  const builder = new StreamsBuilder();
+  builder.stream('orders', { offsetReset: 'latest' });
+  expect(() => builder.stream(['orders', 'returns'])).toThrow('already reads topic orders');
+  expect(() => builder.stream('orders', { offsetReset: 'earliest' })).toThrow('offsetReset latest and earliest');
+});
+
+test('tables take a missing serde from their store, or read text', () => {
+  const builder = new StreamsBuilder();
+  const prices = builder.globalTable('prices', { value: Serdes.long });
+  const stock = builder.table('stock', {}, { value: Serdes.long });
+  builder
+    .stream('orders', { name: 'in' })
+    .join(
+      prices,
+      (key) => key,
+      (_order, price) => price,
+    )
+    .join(stock, (price, count) => `${price * count}`)
+    .to('totals');
+  const driver = new TopologyTestDriver(builder.build());
+  driver.createInputTopic('prices', { value: Serdes.long }).pipeInput('k', 2, 0);
+  driver.createInputTopic('stock', { value: Serdes.long }).pipeInput('k', 3, 0);
+  driver.createInputTopic('orders').pipeInput('k', 'v', 0);
+  expect(driver.createOutputTopic('totals', { key: Serdes.string }).readKeyValuesToList()).toEqual([['k', '6']]);
+});
