@@ -257,7 +257,6 @@ export class StreamTask {
       },
       close: () => undefined,
     };
-    for (const topic of node.topics) this.#sources.set(topic, { node, running });
     return running;
   }
 
