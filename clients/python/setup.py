@@ -1,27 +1,31 @@
-"""Generates barnabas.v1 from proto/ of the same clone as the package is built."""
+"""Builds the package, and generates barnabas.v1 from proto/ of the same clone."""
+
 from importlib.metadata import requires
 from pathlib import Path
 
 import grpc_tools
 from grpc_tools import protoc
-from setuptools import find_namespace_packages, setup
+from setuptools import setup
 
 here = Path(__file__).resolve().parent
 proto = here.parent.parent / "proto"
-generated = "build/generated"
+generated = here / "src" / "barnabas" / "v1"
 
-(here / generated).mkdir(parents=True, exist_ok=True)
-files = sorted(str(file.relative_to(proto)) for file in (proto / "barnabas" / "v1").glob("*.proto"))
-outputs = [f"--{kind}_out={here / generated}" for kind in ("python", "pyi", "grpc_python")]
-well_known = Path(grpc_tools.__file__).parent / "_proto"
-if protoc.main(["protoc", f"-I{proto}", f"-I{well_known}", *outputs, *files]) != 0:
-    raise SystemExit("cannot generate code from proto/")
-(here / generated / "barnabas" / "v1" / "py.typed").touch()
+# A source distribution has no proto/ next to it. It contains the generated code instead.
+if (proto / "barnabas" / "v1").is_dir():
+    files = sorted(str(file.relative_to(proto)) for file in (proto / "barnabas" / "v1").glob("*.proto"))
+    outputs = [f"--{kind}_out={here / 'src'}" for kind in ("python", "pyi", "grpc_python")]
+    well_known = Path(grpc_tools.__file__).parent / "_proto"
+    if protoc.main(["protoc", f"-I{proto}", f"-I{well_known}", *outputs, *files]) != 0:
+        raise SystemExit(f"Cannot generate code from {proto}.")
+    (generated / "__init__.py").write_text('"""Messages and stubs generated from proto/barnabas/v1."""\n')
+elif not generated.is_dir():
+    raise SystemExit(f"Cannot find {proto}. Install from a complete clone, a git URL or a built package.")
 
 setup(
-    packages=find_namespace_packages(generated),
-    package_dir={"": generated},
+    packages=["barnabas", "barnabas.v1"],
+    package_dir={"": "src"},
     package_data={"": ["*.pyi", "py.typed"]},
-    # The generated code needs what its generator needs.
+    # The generated code requires the runtime versions of its generator.
     install_requires=[one for one in requires("grpcio-tools") if one.startswith(("grpcio", "protobuf"))],
 )

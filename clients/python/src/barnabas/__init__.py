@@ -1,0 +1,28 @@
+"""The Python client for Barnabas. `barnabas.aio` has the asyncio interface, and `barnabas.v1` the generated stubs."""
+
+from . import aio
+from ._producer import Delivery
+from .admin import Admin, GroupLag, PartitionDescription, PartitionLag, TopicDescription
+from .client import Client, Consumer, Producer, Task
+from .errors import (
+    AlreadyExistsError,
+    AuthenticationError,
+    AuthorizationError,
+    BarnabasError,
+    ClosedError,
+    InvalidRequestError,
+    NotFoundError,
+    RecordTooLargeError,
+    Reject,
+    UnavailableError,
+)
+from .records import Output, Record, RecordMetadata, TopicPartition
+from .security import TLS, Credentials, OAuth, OAuthClientCredentials, Plain, Scram
+
+__all__ = [
+    "TLS", "Admin", "AlreadyExistsError", "AuthenticationError", "AuthorizationError", "BarnabasError", "Client",
+    "ClosedError", "Consumer", "Credentials", "Delivery", "GroupLag", "InvalidRequestError", "NotFoundError", "OAuth",
+    "OAuthClientCredentials", "Output", "PartitionDescription", "PartitionLag", "Plain", "Producer", "Record",
+    "RecordMetadata", "RecordTooLargeError", "Reject", "Scram", "Task", "TopicDescription", "TopicPartition",
+    "UnavailableError", "aio",
+]

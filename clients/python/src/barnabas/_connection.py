@@ -1,0 +1,250 @@
+"""The channels to the gateways: failover between addresses, authentication, and retries of unary calls."""
+
+from __future__ import annotations
+
+import logging
+import os
+import random
+import threading
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+import grpc
+from google.protobuf.message import Message
+
+from ._status import from_status, in_context
+from .errors import AuthenticationError, BarnabasError, ClosedError
+from .security import TLS, Credentials, OAuth, Plain
+from .v1.authentication_service_pb2 import AuthenticateResponse
+
+log = logging.getLogger("barnabas")
+
+Response = TypeVar("Response", bound=Message)
+Result = TypeVar("Result")
+
+WARN_AFTER = 3.0
+_WARN_INTERVAL = 60.0
+_MAX_MESSAGE_BYTES = 16 * 1024 * 1024
+_CHANNEL_OPTIONS: list[tuple[str, Any]] = [
+    ("grpc.max_receive_message_length", _MAX_MESSAGE_BYTES),
+    ("grpc.max_send_message_length", _MAX_MESSAGE_BYTES),
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 5_000),
+    ("grpc.http2.ping_timeout_ms", 5_000),
+    ("grpc.http2.max_pings_without_data", 0),
+    ("grpc.initial_reconnect_backoff_ms", 200),
+    ("grpc.max_reconnect_backoff_ms", 1_000),
+    ("grpc.dns_min_time_between_resolutions_ms", 2_000),
+    ("grpc.use_local_subchannel_pool", 1),
+]
+
+
+@dataclass(frozen=True)
+class Method(Generic[Response]):
+    """An RPC, as "Service/Method", and the type of its responses."""
+
+    name: str
+    response: type[Response]
+
+    @property
+    def path(self) -> str:
+        return f"/barnabas.v1.{self.name}"
+
+
+_AUTHENTICATE = Method("AuthenticationService/Authenticate", AuthenticateResponse)
+
+
+@dataclass(frozen=True)
+class Gateway:
+    address: str
+    channel: grpc.Channel
+
+
+def _security_from_environment() -> tuple[TLS | None, Credentials | None]:
+    ca, certificate, login, token = (os.environ.get(f"BARNABAS_{n}") for n in ("CA", "CERTIFICATE", "LOGIN", "TOKEN"))
+    tls = TLS(ca or None, certificate or None) if ca or certificate else None
+    if token:
+        return tls, OAuth(token)
+    if login and ":" not in login:
+        raise ValueError("BARNABAS_LOGIN must have the form USER:PASSWORD.")
+    return tls, Plain(*login.split(":", 1)) if login else None
+
+
+def require_positive(**values: float | None) -> None:
+    for name, value in values.items():
+        if value is not None and not value > 0:
+            raise ValueError(f"{name} must be greater than 0, not {value!r}.")
+
+
+class Connection:
+    def __init__(
+        self,
+        addresses: str | Sequence[str] | None,
+        tls: TLS | bool | None,
+        credentials: Credentials | None,
+        client_id: str,
+        request_timeout: float,
+    ) -> None:
+        require_positive(request_timeout=request_timeout)
+        if addresses is None:
+            addresses = os.environ.get("BARNABAS_BOOTSTRAP") or "127.0.0.1:7600"
+        names = [one.strip() for one in (addresses.split(",") if isinstance(addresses, str) else addresses)]
+        if not names or not all(one.rpartition(":")[2].isdigit() and ":" in one and "/" not in one for one in names):
+            raise ValueError(f"Addresses must have the form host:port, not {addresses!r}.")
+        if not (client_id.isascii() and client_id.isprintable()):
+            raise ValueError(f"client_id must be printable ASCII, not {client_id!r}.")
+        if tls is None and credentials is None:
+            tls, credentials = _security_from_environment()
+        elif tls is None:
+            tls = _security_from_environment()[0]
+        settings = TLS() if tls is True else tls or None
+
+        self.client_id = client_id
+        self.request_timeout = request_timeout
+        self.closed = threading.Event()
+        self._tls = settings is not None
+        self._gateways = [Gateway(name, self._open(name, settings)) for name in names]
+        self._current = random.randrange(len(names))
+        self._credentials = credentials
+        self._authorization = ""
+        self._renew_at = 0.0
+        self._issued_at = 0.0
+        self._authentication_lock = threading.Lock()
+        self._warned_at: dict[str, float] = {}
+
+    @staticmethod
+    def _open(address: str, tls: TLS | None) -> grpc.Channel:
+        if tls is None:
+            return grpc.insecure_channel(address, _CHANNEL_OPTIONS)
+        override = [("grpc.ssl_target_name_override", tls.server_name)] if tls.server_name else []
+        return grpc.secure_channel(address, tls._credentials(), _CHANNEL_OPTIONS + override)
+
+    def close(self) -> None:
+        self.closed.set()
+        for gateway in self._gateways:
+            gateway.channel.close()
+
+    def gateway(self) -> Gateway:
+        if self.closed.is_set():
+            raise ClosedError()
+        return self._gateways[self._current]
+
+    def avoid(self, gateway: Gateway) -> None:
+        """Moves new calls to the next address, unless another failed call has done so already."""
+        current = self._current
+        if self._gateways[current] is gateway:
+            self._current = (current + 1) % len(self._gateways)
+
+    def metadata(self, gateway: Gateway) -> tuple[tuple[str, str], ...]:
+        """The headers of a call. Authenticates first if necessary."""
+        identity = ("barnabas-client-id", self.client_id)
+        if self._credentials is None:
+            return (identity,)
+        with self._authentication_lock:
+            if time.monotonic() >= self._renew_at:
+                self._authorization, lifetime = self._credentials._authorization(
+                    lambda request: self._send(gateway, _AUTHENTICATE, request, (identity,), "authenticate", None)
+                )
+                self._issued_at = time.monotonic()
+                self._renew_at = self._issued_at + 0.8 * lifetime
+            return identity, ("authorization", self._authorization)
+
+    def translate(self, failure: grpc.RpcError, gateway: Gateway, started: float, *, stream: bool) -> BarnabasError:
+        """Returns the exception for a call that began at `started`, and prepares the next attempt."""
+        if self.closed.is_set():
+            return ClosedError()
+        error = from_status(failure, gateway.address, tls=self._tls, stream=stream)
+        if error.retriable:
+            self.avoid(gateway)
+        elif isinstance(error, AuthenticationError) and self._authorization:
+            # A cached token may have expired or been revoked. Only the rejection of a new one is final.
+            error.retriable = self._issued_at < started
+            self._renew_at = 0.0
+        return error
+
+    def attempt(self, method: Method[Response], request: Message, what: str, timeout: float | None = None) -> Response:
+        """Makes one attempt at a unary call."""
+        gateway, started = self.gateway(), time.monotonic()
+        return self._send(gateway, method, request, self.metadata(gateway), what, timeout, started)
+
+    def _send(
+        self,
+        gateway: Gateway,
+        method: Method[Response],
+        request: Message,
+        metadata: tuple[tuple[str, str], ...],
+        what: str,
+        timeout: float | None,
+        started: float = 0.0,
+    ) -> Response:
+        try:
+            stub = gateway.channel.unary_unary(method.path, type(request).SerializeToString, method.response.FromString)
+            future = stub.future(request, timeout or self.request_timeout, metadata)
+        except ValueError:
+            if self.closed.is_set():
+                raise ClosedError() from None
+            raise
+        try:
+            try:
+                return future.result(WARN_AFTER)
+            except grpc.FutureTimeoutError:
+                self.warn(f"Waiting to {what}", f"{gateway.address} has not responded for {WARN_AFTER:g} s")
+                return future.result()
+        except grpc.FutureCancelledError:
+            raise ClosedError() from None
+        except grpc.RpcError as failure:
+            raise self.translate(failure, gateway, started, stream=False) from None
+
+    def retrying(
+        self,
+        what: str,
+        timeout: float,
+        operation: Callable[[], Result],
+        final: Callable[[BarnabasError], bool] = lambda error: False,
+    ) -> Result:
+        """Repeats the operation after retriable errors, for at most `timeout` seconds."""
+        backoff = Backoff(self, what)
+        deadline = time.monotonic() + timeout
+        while True:
+            try:
+                return operation()
+            except BarnabasError as error:
+                if not error.retriable or final(error):
+                    raise in_context(f"Cannot {what}", error) from None
+                delay = backoff.next_delay(error)
+                if time.monotonic() + delay >= deadline:
+                    raise in_context(f"Cannot {what} within {timeout:g} s", error) from None
+            self.closed.wait(delay)
+
+    def warn(self, subject: str, reason: object, kind: str = "") -> None:
+        """Logs a warning, at most once a minute for each subject and kind."""
+        now = time.monotonic()
+        recent = {key: at for key, at in self._warned_at.copy().items() if now - at < _WARN_INTERVAL}
+        if subject + kind not in recent:
+            self._warned_at = {**recent, subject + kind: now}
+            log.warning("%s: %s", subject, reason)
+
+
+class Backoff:
+    """The pauses between the attempts of one operation, and a warning if it keeps failing."""
+
+    def __init__(self, connection: Connection, what: str) -> None:
+        self._connection = connection
+        self._what = what
+        self.reset()
+
+    def reset(self) -> None:
+        self._delay = 0.02
+        self._failing_since: float | None = None
+
+    def next_delay(self, error: BarnabasError) -> float:
+        now = time.monotonic()
+        if self._failing_since is None:
+            self._failing_since = now
+        log.debug("Retrying to %s: %s", self._what, error)
+        if now - self._failing_since >= WARN_AFTER:
+            self._connection.warn(f"Waiting to {self._what}", error, error.code)
+        delay, self._delay = self._delay, min(1.0, self._delay * 2)
+        return delay * random.uniform(0.8, 1.2)

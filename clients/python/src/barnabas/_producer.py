@@ -1,0 +1,284 @@
+"""Batches records and writes them without duplicates.
+
+Each topic (or explicitly named partition) has a lane with one request in flight, which preserves the order. Records
+that arrive meanwhile form the next batch. A request keeps its id across retries, so the cluster writes it once.
+"""
+
+from __future__ import annotations
+
+import time
+import uuid
+from collections import deque
+from collections.abc import Callable, Generator, Sequence
+from functools import partial
+from typing import Any
+
+from ._connection import Backoff, Connection, Method, log, require_positive
+from ._monitor import Monitor, start_thread
+from ._status import from_proto, in_context, is_from_proxy, make_error
+from .errors import BarnabasError, ClosedError
+from .records import Data, Headers, RecordMetadata, encode
+from .v1 import log_service_pb2, record_pb2
+
+_PRODUCE = Method("LogService/Produce", log_service_pb2.ProduceResponse)
+_MAX_BATCH_RECORDS = 10_000
+_MAX_RECORD_BYTES = 15 * 1024 * 1024
+# The cluster remembers a request id for 10 minutes. A later retry could write a duplicate.
+_MAX_DELIVERY_TIMEOUT = 540.0
+# Added to each record's size, for its framing in requests and record batches.
+_RECORD_OVERHEAD = 32
+_IDLE_SECONDS = 5.0
+# One record can cause these errors for its whole batch.
+_RECORD_ERRORS = {"MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "INVALID_TIMESTAMP"}
+
+_Outcome = RecordMetadata | BarnabasError | None
+
+
+class _Batch:
+    def __init__(self, deadline: float) -> None:
+        self.deadline = deadline
+        self.records: list[record_pb2.Record] = []
+        self.size = 0
+        self.outcomes: list[_Outcome] = []
+        self.done = False
+        self.monitor = Monitor()
+        self.callbacks: list[Callable[[], object]] = []
+        self.observed: set[int] = set()
+        """The indexes of the records whose outcome the program has asked for."""
+
+
+class Delivery:
+    """The future outcome of one record. Call `result()`, or await it."""
+
+    __slots__ = ("_batch", "_index")
+
+    def __init__(self, batch: _Batch, index: int) -> None:
+        self._batch = batch
+        self._index = index
+
+    def done(self) -> bool:
+        return self._batch.done
+
+    def result(self, timeout: float | None = None) -> RecordMetadata:
+        """Waits until the record is acknowledged. Raises BarnabasError if it failed, or TimeoutError."""
+        if not self._batch.done and not self._batch.monitor.wait(self.done, timeout):
+            raise TimeoutError(f"The record was not acknowledged within {timeout} s. The producer is still trying.")
+        outcome = self._batch.outcomes[self._index]
+        if isinstance(outcome, BarnabasError):
+            self._batch.observed.add(self._index)
+            raise type(outcome)(outcome.code, outcome.message, outcome.retriable)
+        assert outcome is not None
+        return outcome
+
+    def add_done_callback(self, callback: Callable[[Delivery], object]) -> None:
+        """Calls the function once the outcome is known, on the producer's thread. It must not block."""
+        with self._batch.monitor.lock:
+            if not self._batch.done:
+                self._batch.callbacks.append(partial(callback, self))
+                return
+        callback(self)
+
+    def __await__(self) -> Generator[Any, None, RecordMetadata]:
+        if not self._batch.done:
+            yield from self._batch.monitor.wait_async(self.done).__await__()
+        return self.result()
+
+
+class _Lane:
+    def __init__(self, topic: str, partition: int | None) -> None:
+        self.topic = topic
+        self.partition = partition
+        self.batches: deque[_Batch] = deque()
+
+
+def prepare(
+    value: Data, key: Data, headers: Headers | None, timestamp_ms: int | None, delay: float | None
+) -> tuple[record_pb2.Record, int]:
+    """Returns the message for a record, and the buffer space that it takes."""
+    record = encode(value, key, headers, timestamp_ms)
+    if delay is not None:
+        if delay < 0:
+            raise ValueError(f"delay must not be negative, but is {delay!r}.")
+        record.headers.add(key="barnabas.delay.ms", value=b"%d" % round(delay * 1000))
+    return record, record.ByteSize() + _RECORD_OVERHEAD
+
+
+class ProducerCore:
+    def __init__(self, connection: Connection, batch_bytes: int, buffer_bytes: int, delivery_timeout: float) -> None:
+        require_positive(batch_bytes=batch_bytes, buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
+        if delivery_timeout > _MAX_DELIVERY_TIMEOUT:
+            raise ValueError(f"delivery_timeout must be at most {_MAX_DELIVERY_TIMEOUT:g} s, not {delivery_timeout}.")
+        self.monitor = Monitor()
+        self.closed = False
+        self._connection = connection
+        self._batch_bytes = batch_bytes
+        self._buffer_bytes = buffer_bytes
+        self._delivery_timeout = delivery_timeout
+        self._lanes: dict[tuple[str, int | None], _Lane] = {}
+        self._pending: set[_Batch] = set()
+        self._buffered = 0
+        self._aborted = False
+        self._failed: deque[_Batch] = deque()
+        self._older_failures = 0
+        self._first_failure: BarnabasError | None = None
+
+    def has_space(self, size: int) -> bool:
+        return self.closed or self._buffered + size <= self._buffer_bytes
+
+    def try_append(self, topic: str, partition: int | None, record: record_pb2.Record, size: int) -> Delivery | None:
+        """Returns None if the buffer is full."""
+        if not isinstance(topic, str) or not (partition is None or (type(partition) is int and 0 <= partition < 2**31)):
+            raise ValueError(f"Cannot produce to topic {topic!r}, partition {partition!r}: expected a name and an index.")
+        limit = min(self._buffer_bytes, _MAX_RECORD_BYTES)
+        if size > limit:
+            raise make_error("MESSAGE_TOO_LARGE", f"A record of {size} bytes exceeds the producer's limit of {limit}")
+        with self.monitor.lock:
+            if self.closed:
+                raise ClosedError(message="The producer is closed")
+            if self._buffered + size > self._buffer_bytes:
+                return None
+            lane = self._lanes.get((topic, partition))
+            if lane is None:
+                lane = self._lanes[topic, partition] = _Lane(topic, partition)
+                start_thread(f"producer-{topic}", partial(self._run, lane))
+            batch = lane.batches[-1] if lane.batches else None
+            if batch is None or batch.size + size > self._batch_bytes or len(batch.records) >= _MAX_BATCH_RECORDS:
+                batch = _Batch(time.monotonic() + self._delivery_timeout)
+                lane.batches.append(batch)
+                self._pending.add(batch)
+                self.monitor.notify()
+            batch.records.append(record)
+            batch.size += size
+            self._buffered += size
+            return Delivery(batch, len(batch.records) - 1)
+
+    def flushed(self) -> Callable[[], bool]:
+        """Returns a condition that holds once all records sent so far have an outcome."""
+        with self.monitor.lock:
+            return partial(self._pending.isdisjoint, [] if self._aborted else list(self._pending))
+
+    def stop_accepting(self) -> None:
+        with self.monitor.lock:
+            self.closed = True
+            self.monitor.notify()
+
+    def is_settled(self) -> bool:
+        """Whether it is closed, and a further close would have nothing to do."""
+        return self.closed and (self._aborted or not (self._pending or self._failed))
+
+    def abort(self) -> BarnabasError:
+        """Gives up on the records that have no outcome yet."""
+        with self.monitor.lock:
+            self._aborted = True
+            count = sum(len(batch.records) for batch in self._pending)
+        message = f"The producer was closed before {count} records were acknowledged. They may not have been written"
+        return make_error("REQUEST_TIMED_OUT", message, True)
+
+    def raise_unobserved(self) -> None:
+        """Raises if records have failed since the last flush and the program has not seen their errors."""
+        with self.monitor.lock:
+            self._retire_failures(keep=0)
+            count, error = self._older_failures, self._first_failure
+            self._older_failures, self._first_failure = 0, None
+        if error is not None:
+            raise in_context(f"{count} of the records sent failed. The first error", error)
+
+    def _retire_failures(self, keep: int) -> None:
+        while len(self._failed) > keep:
+            batch = self._failed.popleft()
+            for index, outcome in enumerate(batch.outcomes):
+                if isinstance(outcome, BarnabasError) and index not in batch.observed:
+                    self._older_failures += 1
+                    self._first_failure = self._first_failure or outcome
+
+    def _run(self, lane: _Lane) -> None:
+        while True:
+            with self.monitor.lock:
+                self.monitor.wait(lambda: lane.batches or self.closed, _IDLE_SECONDS)
+                if not lane.batches:
+                    del self._lanes[lane.topic, lane.partition]
+                    return
+                batch = lane.batches.popleft()
+            batch.outcomes = [None] * len(batch.records)
+            try:
+                self._deliver(lane, batch, range(len(batch.records)))
+            except Exception as error:
+                log.exception("Unexpected error in the producer")
+                unexpected = BarnabasError("UNKNOWN_SERVER_ERROR", f"Unexpected error in the producer: {error!r}")
+                batch.outcomes = [outcome or unexpected for outcome in batch.outcomes]
+            self._complete(batch)
+
+    def _deliver(self, lane: _Lane, batch: _Batch, indexes: Sequence[int]) -> None:
+        """Gives each of these records an outcome."""
+        what = f'produce to topic "{lane.topic}"'
+        request_id = uuid.uuid4().hex
+        backoff = Backoff(self._connection, what)
+        last = make_error("REQUEST_TIMED_OUT", "earlier records used up the time, and this one was not sent", True)
+        maybe_written = False
+        while indexes:
+            if self._aborted or time.monotonic() >= batch.deadline:
+                limit = "before the producer was closed" if self._aborted else f"within {self._delivery_timeout:g} s"
+                self._fail(batch, indexes, in_context(f"Cannot {what} {limit}", last))
+                return
+            again: list[int] = []
+            for failed, error in self._attempt(lane, batch, indexes, request_id, what):
+                if error.retriable:
+                    again += failed
+                    last = error
+                    maybe_written = True
+                elif error.code in _RECORD_ERRORS and len(failed) > 1 and not (maybe_written and is_from_proxy(error)):
+                    # Nothing of it was written. Halve it until only the records at fault fail.
+                    self._deliver(lane, batch, failed[: len(failed) // 2])
+                    self._deliver(lane, batch, failed[len(failed) // 2 :])
+                else:
+                    self._fail(batch, failed, in_context(f"Cannot {what}", error))
+            # A partition's records fail together, so the retry makes the same batch for it.
+            indexes = sorted(again)
+            if indexes:
+                self._connection.closed.wait(backoff.next_delay(last))
+
+    def _attempt(
+        self, lane: _Lane, batch: _Batch, indexes: Sequence[int], request_id: str, what: str
+    ) -> list[tuple[Sequence[int], BarnabasError]]:
+        """Sends one request, stores the successes, and returns the failures."""
+        timeout = max(0.1, min(self._connection.request_timeout, batch.deadline - time.monotonic()))
+        request = log_service_pb2.ProduceRequest(request_id=request_id, timeout_ms=int(timeout * 800))
+        entry = request.entries.add(topic=lane.topic, partition=lane.partition)
+        entry.records.records.extend([batch.records[index] for index in indexes])
+        try:
+            response = self._connection.attempt(_PRODUCE, request, what, timeout)
+        except BarnabasError as error:
+            return [(indexes, error)]
+        failures = []
+        for result in response.results:
+            covered = [indexes[at] for at in result.record_indexes] or indexes
+            if result.HasField("error"):
+                failures.append((covered, from_proto(result.error)))
+                continue
+            partition = result.partition
+            for offset, index in enumerate(covered, result.base_offset):
+                batch.outcomes[index] = RecordMetadata(lane.topic, partition, offset)
+        return failures
+
+    def _fail(self, batch: _Batch, indexes: Sequence[int], error: BarnabasError) -> None:
+        self._connection.warn("Records failed", error, error.code)
+        for index in indexes:
+            batch.outcomes[index] = error
+
+    def _complete(self, batch: _Batch) -> None:
+        with batch.monitor.lock:
+            batch.done = True
+            batch.monitor.notify()
+        for callback in batch.callbacks:
+            try:
+                callback()
+            except Exception:
+                log.exception("A delivery callback failed")
+        with self.monitor.lock:
+            batch.records, batch.callbacks = [], []
+            self._buffered -= batch.size
+            self._pending.remove(batch)
+            if any(isinstance(outcome, BarnabasError) for outcome in batch.outcomes):
+                self._failed.append(batch)
+                self._retire_failures(keep=1000)
+            self.monitor.notify()

@@ -1,0 +1,106 @@
+"""Reads a topic without a group, and resumes after a broken stream without a gap or a duplicate."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from datetime import datetime
+
+from ._connection import WARN_AFTER, Connection, Method
+from ._session import Session
+from ._status import from_proto
+from ._stream import Ended, Stream
+from .errors import BarnabasError, NotFoundError
+from .records import Record, Start, decode
+from .v1 import log_service_pb2 as logs
+from .v1 import record_pb2
+
+_CONSUME = Method("LogService/Consume", logs.ConsumeResponse)
+_BOUNDED_READ_TIMEOUT = 30.0
+
+
+def start_position(start: Start) -> logs.StartPosition:
+    if start == "earliest":
+        return logs.StartPosition(earliest=True)
+    if start == "latest":
+        return logs.StartPosition(latest=True)
+    if isinstance(start, datetime):
+        return logs.StartPosition(timestamp_ms=int(start.timestamp() * 1000))
+    if type(start) is int and start >= 0:
+        return logs.StartPosition(offset=start)
+    raise ValueError(f'start must be "earliest", "latest", an offset or a datetime, not {start!r}.')
+
+
+class Reader(Session):
+    def __init__(self, connection: Connection, request: logs.ConsumeRequest) -> None:
+        super().__init__(connection, f'read topic "{request.topic}"')
+        self._request = request
+        self._positions: dict[int, int] = {}
+        self._buffer: deque[record_pb2.ConsumedRecord] = deque()
+        self._failing_since: float | None = None
+
+    def is_ready(self) -> bool:
+        return bool(self._buffer) or self.stopping or self.finished
+
+    def is_over(self) -> bool:
+        return self.stopping or (self.finished and not self._buffer)
+
+    def poll(self) -> Record | None:
+        if self.stopping or not self._buffer:
+            return None
+        record = self._buffer.popleft()
+        if not self._buffer:
+            self.monitor.notify()
+        return decode(self._request.topic, record.partition, record)
+
+    def _run(self) -> None:
+        while not self.stopping:
+            try:
+                self._read()
+            except Ended:
+                return
+            except BarnabasError as error:
+                if not error.retriable or error.code == "INCONSISTENT_TOPIC_ID" or self._has_waited_enough(error):
+                    raise
+                self.monitor.wait(lambda: self.stopping, self._backoff.next_delay(error))
+
+    def _has_waited_enough(self, error: BarnabasError) -> bool:
+        """A read that is expected to end must not wait forever."""
+        self._failing_since = self._failing_since or time.monotonic()
+        limit = WARN_AFTER if isinstance(error, NotFoundError) else _BOUNDED_READ_TIMEOUT
+        return self._request.stop_at_end and time.monotonic() - self._failing_since >= limit
+
+    def _read(self) -> None:
+        request = self._request
+        del request.positions[:]
+        request.positions.extend(logs.ConsumePosition(partition=p, offset=o) for p, o in self._positions.items())
+        stream = Stream(self._connection, _CONSUME, request, self.what, None)
+        try:
+            while not self.stopping:
+                if (response := stream.receive()) is not None:
+                    self._handle(response)
+        except Ended:
+            if request.stop_at_end:
+                raise
+            raise stream.unexpected_end() from None
+        finally:
+            stream.cancel()
+
+    def _handle(self, response: logs.ConsumeResponse) -> None:
+        self._backoff.reset()
+        if response.topic_id:
+            self._request.topic_id = response.topic_id
+        if response.HasField("resume_start"):
+            self._request.start.CopyFrom(response.resume_start)
+        for position in response.positions:
+            self._positions[position.partition] = position.offset
+        for state in response.partitions:
+            if state.HasField("error"):
+                self._connection.warn(f"Waiting to {self.what}, partition {state.partition}", from_proto(state.error))
+        if records := list(response.records):
+            self._failing_since = None
+            for record in records:
+                self._positions[record.partition] = record.offset + 1
+            self.monitor.wait(lambda: not self._buffer or self.stopping)
+            self._buffer.extend(records)
+            self.monitor.notify()

@@ -1,0 +1,64 @@
+"""The life cycle that consumers, queue workers and transforms share: a background thread that can be stopped."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+
+from ._connection import Backoff, Connection, log
+from ._monitor import Monitor, start_thread
+from ._status import in_context
+from .errors import BarnabasError
+
+
+def topic_list(topics: str | Sequence[str]) -> list[str]:
+    names = [topics] if isinstance(topics, str) else list(topics)
+    if not names or not all(isinstance(name, str) and name for name in names):
+        raise ValueError(f"Expected a topic name or a list of topic names, not {topics!r}.")
+    return names
+
+
+class Session(ABC):
+    def __init__(self, connection: Connection, what: str, monitor: Monitor | None = None) -> None:
+        self.what = what
+        self.monitor = monitor or Monitor()
+        self.stopping = False
+        self.finished = False
+        self.error: BaseException | None = None
+        self._connection = connection
+        self._backoff = Backoff(connection, what)
+        self._aborted = False
+
+    def start(self) -> None:
+        start_thread("session", self._main)
+
+    def stop(self) -> None:
+        """Stops taking new records. Does not wait."""
+        self.stopping = True
+        self.monitor.notify()
+
+    def abort(self) -> None:
+        """Gives up on a clean shutdown."""
+        if not self.finished:
+            log.warning("Timed out while stopping to %s. Unfinished records will be delivered again", self.what)
+        self._aborted = True
+        self.stop()
+
+    def is_finished(self) -> bool:
+        return self.finished
+
+    @abstractmethod
+    def _run(self) -> None: ...
+
+    def _main(self) -> None:
+        try:
+            self._run()
+        except BaseException as error:
+            if not self._aborted:
+                self._on_failure(error)
+        finally:
+            self.finished = True
+            self.monitor.notify()
+
+    def _on_failure(self, error: BaseException) -> None:
+        self.error = in_context(f"Cannot {self.what}", error) if isinstance(error, BarnabasError) else error

@@ -1,0 +1,418 @@
+"""The asyncio interface. It has the options and guarantees of the blocking one, whose docstrings describe them.
+
+The protocol runs on background threads, so a busy event loop does not cost a group membership or a lock. Handlers
+and callbacks run on the event loop.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import inspect
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import AsyncExitStack
+from functools import cached_property, partial
+from typing import Literal, TypeAlias
+
+from . import _tracing, admin
+from . import client as blocking
+from ._base import BATCH_BYTES, BUFFER_BYTES, ClientBase, ConsumerBase, TaskBase
+from ._member import Rebalance
+from ._producer import Delivery, ProducerCore, prepare
+from ._queue import Done, QueueSession, share_start
+from ._session import topic_list
+from ._signals import on_sigterm
+from ._transform import Encoded, Outputs, encode_outputs
+from .records import Data, Headers, Record, RecordMetadata, Start, TopicPartition
+
+__all__ = ["Admin", "Client", "Consumer", "Producer", "Task"]
+
+RebalanceCallback: TypeAlias = Callable[[list[TopicPartition]], object]
+"""An ordinary function or a coroutine function."""
+
+# A loop that never has to wait yields to other tasks after this many records.
+_YIELD_EVERY = 128
+
+
+class Producer:
+    """Batches records and writes each once, in the order of `send`."""
+
+    def __init__(self, core: ProducerCore) -> None:
+        self._core = core
+        self._turn = asyncio.Lock()
+        self._sent = 0
+
+    async def send(
+        self,
+        topic: str,
+        value: Data,
+        *,
+        key: Data = None,
+        headers: Headers | None = None,
+        partition: int | None = None,
+        timestamp_ms: int | None = None,
+        delay: float | None = None,
+    ) -> Delivery:
+        """Queues a record, and waits only while the buffer is full. Await the result for the acknowledgement."""
+        core = self._core
+        record, size = prepare(value, key, headers, timestamp_ms, delay)
+        async with self._turn:  # Tasks that wait for space keep their order.
+            while (delivery := core.try_append(topic, partition, record, size)) is None:
+                await core.monitor.wait_async(partial(core.has_space, size))
+        self._sent += 1
+        if self._sent % _YIELD_EVERY == 0:
+            await asyncio.sleep(0)
+        return delivery
+
+    async def send_and_wait(
+        self,
+        topic: str,
+        value: Data,
+        *,
+        key: Data = None,
+        headers: Headers | None = None,
+        partition: int | None = None,
+        timestamp_ms: int | None = None,
+        delay: float | None = None,
+    ) -> RecordMetadata:
+        """Sends a record and waits for its acknowledgement."""
+        return await (
+            await self.send(
+                topic, value, key=key, headers=headers, partition=partition, timestamp_ms=timestamp_ms, delay=delay
+            )
+        )
+
+    async def flush(self, timeout: float | None = None) -> None:
+        """Waits for all records sent so far. Raises if any failed and their deliveries were not awaited."""
+        if not await self._core.monitor.wait_async(self._core.flushed(), timeout):
+            raise TimeoutError(f"Not all records were acknowledged within {timeout} s. The producer is still trying.")
+        self._core.raise_unobserved()
+
+    async def close(self, timeout: float | None = None) -> None:
+        """Flushes, and rejects further records. After the timeout, the remaining records fail."""
+        self._core.stop_accepting()
+        if not await self._core.monitor.wait_async(self._core.flushed(), timeout):
+            raise self._core.abort()
+        self._core.raise_unobserved()
+
+    async def __aenter__(self) -> Producer:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def _is_settled(self) -> bool:
+        return self._core.is_settled()
+
+
+class Consumer(ConsumerBase):
+    """An asynchronous iterator over records. In a group, a record counts as processed when the next is requested.
+
+    The end of a loop closes the consumer, unless it is used in an `async with` statement.
+    """
+
+    _polled = 0
+
+    async def __aiter__(self) -> AsyncIterator[Record]:
+        self._check_open()
+        self._iterated_by = asyncio.current_task()
+        try:
+            with on_sigterm(self._on_sigterm):
+                while (record := await self.poll()) is not None:
+                    yield record
+        finally:
+            self._iterated_by = None
+            self._source.monitor.notify()
+            if not self._entered:
+                await self.close()
+
+    async def poll(self, timeout: float | None = None) -> Record | None:
+        """Returns the next record, or None after the timeout or when the consumer has ended."""
+        source, now = self._source, asyncio.get_running_loop().time
+        deadline = None if timeout is None else now() + timeout
+        self._polled += 1
+        if self._polled % _YIELD_EVERY == 0:
+            await asyncio.sleep(0)
+        while True:
+            item = source.poll()
+            if isinstance(item, Record):
+                return item
+            if isinstance(item, Rebalance):
+                await self._await_callback(item)
+                self._member("Rebalancing").release(item)
+            elif source.is_over():
+                if source.error is not None:
+                    raise source.error
+                return None
+            elif not await source.monitor.wait_async(source.is_ready, deadline and deadline - now()):
+                return None
+
+    async def commit(self, timeout: float = 30) -> None:
+        """Commits all records returned so far, including the current one, and waits for the confirmation."""
+        member = self._member("commit()")
+        partitions = member.begin_commit()
+        await member.monitor.wait_async(partial(member.is_settled, partitions), timeout)
+        member.check_commit(partitions)
+
+    async def close(self, timeout: float = 10) -> None:
+        """Commits what was processed and leaves the group. First waits for a loop in another task to end."""
+        source = self._source
+        source.stop()
+        try:
+            await source.monitor.wait_async(lambda: self._iterated_by in (None, asyncio.current_task()), timeout)
+            for event in self._final_events():
+                await self._await_callback(event)
+        finally:
+            self._leave()
+        if not await source.monitor.wait_async(source.is_finished, timeout):
+            source.abort()
+
+    async def __aenter__(self) -> Consumer:
+        self._entered = True
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def _await_callback(self, event: Rebalance) -> None:
+        if inspect.isawaitable(result := self._call_back(event)):
+            await result
+
+
+class Task(TaskBase):
+    """A queue worker or a transform that runs in the background."""
+
+    async def wait(self, timeout: float | None = None) -> bool:
+        """Waits until it has ended, and raises the error that ended it, if any. Returns False on a timeout."""
+        with on_sigterm(self._on_sigterm):
+            ended = await self._session.monitor.wait_async(self._session.is_finished, timeout)
+        self._raise_error()
+        return ended
+
+    async def close(self, timeout: float = 30) -> None:
+        """Stops, and waits for the records in progress. Raises an error that `wait` has not reported yet."""
+        self.stop()
+        if not await self._session.monitor.wait_async(self._session.is_finished, timeout):
+            self._session.abort()
+        if not self._reported:
+            self._raise_error()
+
+    async def __aenter__(self) -> Task:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class Admin:
+    """Available as `Client.admin`. See barnabas.Admin."""
+
+    def __init__(self, inner: admin.Admin) -> None:
+        self._inner = inner
+
+    async def create_topic(
+        self,
+        name: str,
+        partitions: int | None = None,
+        *,
+        replication_factor: int | None = None,
+        configs: Mapping[str, str | int | bool] | None = None,
+        exist_ok: bool = False,
+        timeout: float = 30,
+    ) -> None:
+        await asyncio.to_thread(
+            self._inner.create_topic,
+            name,
+            partitions,
+            replication_factor=replication_factor,
+            configs=configs,
+            exist_ok=exist_ok,
+            timeout=timeout,
+        )
+
+    async def delete_topic(self, name: str, *, missing_ok: bool = False, timeout: float = 30) -> None:
+        await asyncio.to_thread(self._inner.delete_topic, name, missing_ok=missing_ok, timeout=timeout)
+
+    async def list_topics(self, *, timeout: float = 30) -> list[str]:
+        return await asyncio.to_thread(self._inner.list_topics, timeout=timeout)
+
+    async def describe_topic(self, name: str, *, timeout: float = 30) -> admin.TopicDescription:
+        return await asyncio.to_thread(self._inner.describe_topic, name, timeout=timeout)
+
+    async def group_lag(self, group: str, *, timeout: float = 30) -> admin.GroupLag:
+        return await asyncio.to_thread(self._inner.group_lag, group, timeout=timeout)
+
+
+class Client(ClientBase):
+    """The entry point. Create one for each event loop, and use it in an `async with` statement."""
+
+    _children: Sequence[Producer | Consumer | Task] = ()
+
+    @cached_property
+    def admin(self) -> Admin:
+        return Admin(admin.Admin(self._connection))
+
+    def producer(
+        self, *, batch_bytes: int = BATCH_BYTES, buffer_bytes: int = BUFFER_BYTES, delivery_timeout: float = 120
+    ) -> Producer:
+        """Creates a producer. See barnabas.Client.producer."""
+        self._check_open()
+        producer = Producer(ProducerCore(self._connection, batch_bytes, buffer_bytes, delivery_timeout))
+        self._adopt(producer)
+        return producer
+
+    def consume(
+        self,
+        topics: str | Sequence[str],
+        *,
+        group: str | None = None,
+        start: Start | None = None,
+        partitions: Sequence[int] | None = None,
+        stop_at_end: bool = False,
+        read_committed: bool = True,
+        instance_id: str | None = None,
+        commit_interval: float = 1,
+        max_processing_time: float = 300,
+        on_assigned: RebalanceCallback | None = None,
+        on_revoked: RebalanceCallback | None = None,
+        on_lost: RebalanceCallback | None = None,
+    ) -> Consumer:
+        """Reads a topic, alone or in a group. See barnabas.Client.consume."""
+        callbacks = {"assigned": on_assigned, "revoked": on_revoked, "lost": on_lost}
+        source = self._source(
+            topics,
+            group,
+            start,
+            partitions,
+            stop_at_end,
+            read_committed,
+            instance_id,
+            commit_interval,
+            max_processing_time,
+            any(callbacks.values()),
+        )
+        consumer = Consumer(source, self._on_sigterm, callbacks)
+        self._adopt(consumer)
+        return consumer
+
+    def work(
+        self,
+        topics: str | Sequence[str],
+        handler: Callable[[Record], Awaitable[object]],
+        *,
+        group: str | None = None,
+        concurrency: int = 10,
+        max_deliveries: int = 5,
+        retry_backoff: float = 1,
+        max_retry_backoff: float = 60,
+        lock_duration: float = 30,
+        dead_letter_topic: str | None = None,
+        ordered: bool = True,
+    ) -> Task:
+        """Starts a queue worker whose handlers are tasks of the running loop. See barnabas.Client.work."""
+        loop = asyncio.get_running_loop()
+        running: set[asyncio.Task[None]] = set()
+
+        async def handle(record: Record) -> None:
+            with _tracing.activate(record.headers):
+                if inspect.isawaitable(result := handler(record)):
+                    await result
+
+        def finish(done: Done, task: asyncio.Task[None]) -> None:
+            running.discard(task)
+            done(asyncio.CancelledError() if task.cancelled() else task.exception())
+
+        def begin(record: Record, done: Done) -> None:
+            task = loop.create_task(handle(record))
+            running.add(task)
+            task.add_done_callback(partial(finish, done))
+
+        def dispatch(record: Record, done: Done) -> None:
+            loop.call_soon_threadsafe(begin, record, done)
+
+        start = share_start(
+            topic_list(topics),
+            group,
+            concurrency,
+            max_deliveries,
+            retry_backoff,
+            max_retry_backoff,
+            lock_duration,
+            dead_letter_topic,
+            ordered,
+        )
+        session = QueueSession(self._connection, start, dispatch)
+        self._start(session)
+        task = Task(session, self._on_sigterm)
+        self._adopt(task)
+        return task
+
+    def transform(
+        self,
+        topics: str | Sequence[str],
+        function: Callable[[Record], Awaitable[Outputs] | Outputs],
+        *,
+        group: str,
+        start: Literal["earliest", "latest"] = "earliest",
+        transactional_id: str | None = None,
+        max_processing_time: float = 300,
+    ) -> Task:
+        """Starts consuming, transforming and producing exactly once. See barnabas.Client.transform."""
+        loop = asyncio.get_running_loop()
+
+        async def apply(record: Record) -> Encoded:
+            with _tracing.activate(record.headers):
+                result = function(record)
+                return encode_outputs(await result if inspect.isawaitable(result) else result)
+
+        def on_loop(record: Record) -> Encoded:
+            return asyncio.run_coroutine_threadsafe(apply(record), loop).result()
+
+        session = self._transform(topics, on_loop, group, start, transactional_id, max_processing_time)
+        task = Task(session, self._on_sigterm)
+        self._adopt(task)
+        return task
+
+    async def wait(self) -> None:
+        """Waits until all workers and transforms have ended. Raises as soon as one of them fails."""
+        with on_sigterm(self._on_sigterm):
+            while tasks := [one for one in self._children if isinstance(one, Task) and not one._is_settled()]:
+                for task in tasks:
+                    task._raise_error()
+                await tasks[0].wait(0.1)
+
+    async def close(self, timeout: float = 30) -> None:
+        """Closes consumers, workers and transforms, then flushes producers. `timeout` applies to each of them."""
+        if self._closing:
+            return
+        self.stop()
+        async with AsyncExitStack() as stack:  # Runs every step, last first, even if one raises.
+            stack.callback(self._connection.close)
+            stack.push_async_callback(self._close_children, Producer, timeout)
+            stack.callback(setattr, self, "_closing", True)
+            stack.push_async_callback(self._close_children, (Consumer, Task), timeout)
+            atexit.unregister(self._flush_at_exit)
+
+    async def __aenter__(self) -> Client:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def _adopt(self, child: Producer | Consumer | Task) -> None:
+        atexit.unregister(self._flush_at_exit)
+        atexit.register(self._flush_at_exit)
+        self._children = [*(one for one in self._children if not one._is_settled()), child]
+
+    async def _close_children(self, kinds: type | tuple[type, ...], timeout: float) -> None:
+        async with AsyncExitStack() as stack:
+            for child in self._children:
+                if isinstance(child, kinds):
+                    stack.push_async_callback(child.close, timeout)
+
+    def _flush_at_exit(self) -> None:
+        if os.getpid() == self._pid:
+            for child in self._children:
+                if isinstance(child, Producer):
+                    blocking.Producer(child._core).close(30)

@@ -1,0 +1,61 @@
+"""The exceptions of this package."""
+
+from __future__ import annotations
+
+
+class BarnabasError(Exception):
+    """A failed operation. Act on the class or on `code`, never on the text."""
+
+    code: str
+    """Kafka's name for the error, such as "TOPIC_ALREADY_EXISTS". `barnabas explain errors` lists them."""
+    message: str
+    retriable: bool
+    """Whether the same operation may succeed later. The client has already retried such errors."""
+
+    def __init__(self, code: str, message: str, retriable: bool = False) -> None:
+        super().__init__(code, message, retriable)
+        self.code = code
+        self.message = message
+        self.retriable = retriable
+
+    def __str__(self) -> str:
+        return f"{self.message} ({self.code})"
+
+
+class AuthenticationError(BarnabasError):
+    """The credentials are missing or were rejected."""
+
+
+class AuthorizationError(BarnabasError):
+    """No ACL allows the operation."""
+
+
+class NotFoundError(BarnabasError):
+    """The topic, partition or group does not exist."""
+
+
+class AlreadyExistsError(BarnabasError):
+    """The topic exists already."""
+
+
+class InvalidRequestError(BarnabasError):
+    """The cluster rejected a name, a setting or a record."""
+
+
+class RecordTooLargeError(InvalidRequestError):
+    """A record exceeds a limit of the topic, the producer or a proxy."""
+
+
+class UnavailableError(BarnabasError):
+    """A transient failure lasted longer than the timeout. A write may or may not have been applied."""
+
+
+class ClosedError(BarnabasError):
+    """The client, producer or consumer has been closed."""
+
+    def __init__(self, code: str = "CLOSED", message: str = "The client is closed", retriable: bool = False) -> None:
+        super().__init__(code, message, retriable)
+
+
+class Reject(Exception):
+    """Raise this in a queue handler to send the record to the dead letter topic without retries."""

@@ -1,0 +1,105 @@
+"""Starts a real Barnabas node for tests. With pytest, use the fixtures in barnabas.pytest_plugin."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import threading
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+_START_TIMEOUT = 120.0
+_STOP_TIMEOUT = 15.0
+
+
+def find_command() -> list[str]:
+    """Looks for `barnabas` in node_modules/.bin of the current directory and its parents, then on PATH."""
+    here = Path.cwd()
+    folders = [str(folder / "node_modules" / ".bin") for folder in (here, *here.parents)]
+    found = shutil.which("barnabas", path=os.pathsep.join([*folders, os.environ.get("PATH", "")]))
+    if found is None:
+        raise FileNotFoundError("Cannot find the barnabas command. Add a clone's bin/ to PATH, or install it with npm.")
+    return [found]
+
+
+class Node:
+    """A node with all roles, on free loopback ports and with a temporary data directory.
+
+    It ends with `close`, or with the test process.
+    """
+
+    address: str
+
+    def __init__(
+        self, config: Mapping[str, str | int | bool] | None = None, *, command: Sequence[str] | None = None
+    ) -> None:
+        """`config` has the node's configuration keys. `command` replaces the search for the barnabas command."""
+        self._command = list(command or find_command())
+        self._config = {key: str(v).lower() if isinstance(v, bool) else v for key, v in (config or {}).items()}
+        self._directory = Path(tempfile.mkdtemp(prefix="barnabas-"))
+        self._process: subprocess.Popen[bytes] | None = None
+        self.address = "127.0.0.1:0"
+        try:
+            self.start()
+        except BaseException:
+            self.close()
+            raise
+
+    @property
+    def log(self) -> str:
+        """The node's warnings and errors so far."""
+        return (self._directory / "log").read_text(errors="replace")
+
+    def start(self) -> None:
+        """Starts the node again after `stop`, with the same address and data."""
+        if self._process is not None:
+            return
+        arguments = ["start", "--json", "--stop-with-stdin", "--log-level", "warn"]
+        arguments += ["--data-dir", str(self._directory / "data"), "--http-port", "0"]
+        ports = {
+            "gateway.listeners": ["--port", self.address.rpartition(":")[2]],
+            "listeners": ["--broker-port", "0"],
+            "controller.listeners": ["--controller-port", "0"],
+        }
+        arguments += [word for key, flag in ports.items() if key not in self._config for word in flag]
+        arguments += [word for key, value in self._config.items() for word in ("--set", f"{key}={value}")]
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("BARNABAS_")}
+        with (self._directory / "log").open("ab") as log:
+            self._process = process = subprocess.Popen(
+                self._command + arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, env=environment
+            )
+        assert process.stdout is not None
+        timer = threading.Timer(_START_TIMEOUT, process.kill)
+        timer.start()
+        try:
+            line = next((line for line in process.stdout if b'"bootstrap"' in line), None)
+        finally:
+            timer.cancel()
+        if line is None:
+            self.stop()
+            raise RuntimeError(f"The Barnabas node did not start:\n{self.log}")
+        self.address = json.loads(line)["bootstrap"]
+
+    def stop(self) -> None:
+        """Stops the node gracefully and keeps its data."""
+        process, self._process = self._process, None
+        if process is not None:
+            try:
+                process.communicate(timeout=_STOP_TIMEOUT)  # Closes its standard input, which stops it.
+            except subprocess.TimeoutExpired:
+                process.kill()
+                process.communicate()
+
+    def close(self) -> None:
+        """Stops the node and deletes its data."""
+        self.stop()
+        shutil.rmtree(self._directory, ignore_errors=True)
+
+    def __enter__(self) -> Node:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
