@@ -148,7 +148,7 @@ class Connection:
                     lambda request: self._send(gateway, _AUTHENTICATE, request, (identity,), "authenticate", None)
                 )
                 self._issued_at = time.monotonic()
-                self._renew_at = self._issued_at + 0.8 * lifetime
+                self._renew_at = self._issued_at + lifetime / 2
             return identity, ("authorization", self._authorization)
 
     def translate(self, failure: grpc.RpcError, gateway: Gateway, started: float, *, stream: bool) -> BarnabasError:

@@ -187,7 +187,9 @@ class Member(Session):
             for one in partitions:
                 if not self._is_dirty(one):
                     continue
-                error = one.commit_error or make_error("REQUEST_TIMED_OUT", "the commit was not confirmed in time", True)
+                error = one.commit_error or make_error(
+                    "REQUEST_TIMED_OUT", "the commit was not confirmed in time", True
+                )
                 if not self._owns(one):
                     error = make_error("STALE_MEMBER_EPOCH", "the partition belongs to another member now")
                 raise in_context(f'Cannot commit topic "{one.name.topic}", partition {one.name.partition}', error)
@@ -212,7 +214,8 @@ class Member(Session):
         with self.monitor.lock:
             if include_current:
                 self._finish_current()
-            return {one: one.offset for one in self._owned.values() if one.offset != since.get(one, one.first_offset)}
+            kept = (one for one in self._owned.values() if not one.releasing)
+            return {one: one.offset for one in kept if one.offset != since.get(one, one.first_offset)}
 
     def current_partition(self) -> Partition:
         assert self._current is not None
@@ -240,8 +243,8 @@ class Member(Session):
 
     def _finish_current(self) -> None:
         if self._current is not None:
-            partition, partition.offset = self._current
-            partition.leader_epoch = -1
+            partition, offset = self._current
+            partition.offset, partition.leader_epoch = offset, -1
             self._current = None
 
     def _finish_batch(self, batch: _Batch) -> None:
@@ -462,7 +465,8 @@ class Member(Session):
             elif error.code in ("UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION") and partition.revocation:
                 partition.commit_error = error  # The topic was deleted.
             self._connection.warn(f'Cannot commit offsets of group "{self._start.group_id}"', error, error.code)
-        if not failed and self._commit_wanted:
+        # A commit that was asked for while this one was in flight has reset _commit_at, and is still wanted.
+        if not failed and self._commit_wanted and self._commit_at:
             self._commit_wanted = self._leaving or any(one.releasing for one in self._owned.values())
             if self._commit_wanted:
                 self._commit_at = 0.0

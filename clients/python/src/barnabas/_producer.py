@@ -128,7 +128,9 @@ class ProducerCore:
     def try_append(self, topic: str, partition: int | None, record: record_pb2.Record, size: int) -> Delivery | None:
         """Returns None if the buffer is full."""
         if not isinstance(topic, str) or not (partition is None or (type(partition) is int and 0 <= partition < 2**31)):
-            raise ValueError(f"Cannot produce to topic {topic!r}, partition {partition!r}: expected a name and an index.")
+            raise ValueError(
+                f"Cannot produce to topic {topic!r}, partition {partition!r}: expected a name and an index."
+            )
         limit = min(self._buffer_bytes, _MAX_RECORD_BYTES)
         if size > limit:
             raise make_error("MESSAGE_TOO_LARGE", f"A record of {size} bytes exceeds the producer's limit of {limit}")

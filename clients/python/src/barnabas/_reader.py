@@ -72,8 +72,10 @@ class Reader(Session):
 
     def _read(self) -> None:
         request = self._request
-        del request.positions[:]
-        request.positions.extend(logs.ConsumePosition(partition=p, offset=o) for p, o in self._positions.items())
+        if self._positions:
+            del request.positions.partitions[:]
+            for partition, offset in self._positions.items():
+                request.positions.partitions.add(partition=partition, offset=offset)
         stream = Stream(self._connection, _CONSUME, request, self.what, None)
         try:
             while not self.stopping:
@@ -88,11 +90,10 @@ class Reader(Session):
 
     def _handle(self, response: logs.ConsumeResponse) -> None:
         self._backoff.reset()
-        if response.topic_id:
-            self._request.topic_id = response.topic_id
-        if response.HasField("resume_start"):
-            self._request.start.CopyFrom(response.resume_start)
-        for position in response.positions:
+        if response.HasField("positions"):
+            self._request.positions.topic_id = response.positions.topic_id
+            self._request.positions.default_start.CopyFrom(response.positions.default_start)
+        for position in response.positions.partitions:
             self._positions[position.partition] = position.offset
         for state in response.partitions:
             if state.HasField("error"):

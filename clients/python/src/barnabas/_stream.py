@@ -48,14 +48,17 @@ class Stream(Generic[Response]):
         self._gateway = connection.gateway()
         metadata = (*connection.metadata(self._gateway), (_INTERVAL_HEADER, str(int(self._interval * 1000))))
         self._last_sent = self._last_heard = time.monotonic()
-        channel, parse = self._gateway.channel, method.response.FromString
+        channel: Any = self._gateway.channel
+        parse = method.response.FromString
         self._call: Any
         try:
             if heartbeat is None:
                 self._call = channel.unary_stream(method.path, None, parse)(first.SerializeToString(), None, metadata)
             else:
                 self.send(first)
-                self._call = channel.stream_stream(method.path, None, parse)(iter(self._outbox.get, None), None, metadata)
+                self._call = channel.stream_stream(method.path, None, parse)(
+                    iter(self._outbox.get, None), None, metadata
+                )
         except ValueError:
             if connection.closed.is_set():
                 raise ClosedError() from None

@@ -102,7 +102,11 @@ class TransformSession(Session):
 
     def _process(self, record: Record) -> None:
         source = self._member.current_partition()
-        outputs = self._function(record)
+        try:
+            outputs = self._function(record)
+        except Exception:
+            self._commit(self._member.progress(self._committed, include_current=False))
+            raise
         size = sum(one.ByteSize() + 16 for _, _, one in outputs)
         if self._count and self._bytes + size > _MAX_BYTES:
             self._commit(self._member.progress(self._committed, include_current=False))

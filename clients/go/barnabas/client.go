@@ -1,0 +1,190 @@
+// The Client: its connections, and the life cycle of everything that uses them.
+
+package barnabas
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	grpcbackoff "google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+)
+
+const (
+	maxMessageBytes = 16 << 20
+	closeTimeout    = 30 * time.Second
+)
+
+// Client is a connection to a cluster. Create one for each process. It is safe for concurrent use.
+type Client struct {
+	settings
+	gateways []*gateway
+	current  atomic.Int64
+	// metadataOffset is that of the last topic change, so that later reads see the change at any gateway.
+	metadataOffset atomic.Int64
+
+	// stopping ends consumers, workers and transforms. closed ends all calls.
+	stopping, closed context.Context
+	stop, markClosed context.CancelFunc
+	sessions         sync.WaitGroup
+
+	authenticating    chan struct{} // A lock that can be awaited with a context.
+	mu                sync.Mutex
+	authorization     string
+	issuedAt, renewAt time.Time
+	producers         map[*Producer]struct{}
+	warnedAt          map[string]time.Time
+}
+
+type gateway struct {
+	address string
+	conn    *grpc.ClientConn
+}
+
+// Connect returns a client for the gateways or proxies at addresses, which are separated by commas. An empty string
+// means $BARNABAS_BOOTSTRAP, or else 127.0.0.1:7600. Nothing is sent until the first operation.
+func Connect(addresses string, options ...Option) (*Client, error) {
+	c := &Client{
+		settings:       settings{clientID: "barnabas-go", requestTimeout: 10 * time.Second, logger: slog.Default()},
+		authenticating: make(chan struct{}, 1),
+		producers:      map[*Producer]struct{}{},
+		warnedAt:       map[string]time.Time{},
+	}
+	if err := c.apply(options); err != nil {
+		return nil, err
+	}
+	transport := insecure.NewCredentials()
+	if c.tls != nil {
+		transport = credentials.NewTLS(c.tls)
+	}
+	dialOptions := append([]grpc.DialOption{
+		grpc.WithTransportCredentials(transport),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           grpcbackoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+			MinConnectTimeout: c.requestTimeout,
+		}),
+		grpc.WithInitialWindowSize(4 << 20),
+		grpc.WithInitialConnWindowSize(16 << 20),
+		grpc.WithDisableServiceConfig(),
+	}, c.dialOptions...)
+
+	for address := range strings.SplitSeq(cmp.Or(addresses, os.Getenv("BARNABAS_BOOTSTRAP"), "127.0.0.1:7600"), ",") {
+		g, err := openGateway(strings.TrimSpace(address), dialOptions)
+		if err != nil {
+			return nil, errors.Join(err, c.closeConnections())
+		}
+		c.gateways = append(c.gateways, g)
+	}
+	c.current.Store(rand.Int64N(int64(len(c.gateways))))
+	c.closed, c.markClosed = context.WithCancel(context.Background())
+	c.stopping, c.stop = context.WithCancel(c.closed)
+	return c, nil
+}
+
+func openGateway(address string, options []grpc.DialOption) (*gateway, error) {
+	_, port, _ := net.SplitHostPort(address)
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+		return nil, invalid("an address must have the form host:port, not %q", address)
+	}
+	conn, err := grpc.NewClient("dns:///"+address, options...)
+	if err != nil {
+		return nil, cannot("connect to "+address, err)
+	}
+	return &gateway{address, conn}, nil
+}
+
+// Close stops consumers, workers and transforms, flushes producers, and closes the connections. It waits at most
+// 30 seconds for each of the first two steps, and returns the errors of [Producer.Close].
+func (c *Client) Close() error {
+	c.mu.Lock()
+	first := c.stopping.Err() == nil
+	c.stop()
+	c.mu.Unlock()
+	if !first {
+		<-c.closed.Done()
+		return nil
+	}
+	stopped := make(chan struct{})
+	go func() {
+		c.sessions.Wait()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+	case <-time.After(closeTimeout):
+		c.logger.Warn("barnabas: closing the client while a consumer or worker is still busy")
+	}
+
+	c.mu.Lock()
+	producers := slices.Collect(maps.Keys(c.producers))
+	c.producers = nil
+	c.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	var errs []error
+	for _, producer := range producers {
+		errs = append(errs, producer.Close(ctx))
+	}
+	c.markClosed()
+	return errors.Join(append(errs, c.closeConnections())...)
+}
+
+func (c *Client) closeConnections() error {
+	var errs []error
+	for _, g := range c.gateways {
+		errs = append(errs, g.conn.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// beginSession registers a consumer, worker or transform. The returned context ends when it should stop.
+func (c *Client) beginSession(ctx context.Context) (stop context.Context, end func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stopping.Err() != nil {
+		return nil, nil, ErrClosed
+	}
+	c.sessions.Add(1)
+	stop, cancel := context.WithCancel(ctx)
+	detach := context.AfterFunc(c.stopping, cancel)
+	return stop, func() {
+		detach()
+		cancel()
+		c.sessions.Done()
+	}, nil
+}
+
+// withGrace returns a context with the values of stop that ends some time after it, for a clean shutdown.
+func (c *Client) withGrace(stop context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
+	go func() {
+		defer cancel()
+		select {
+		case <-stop.Done():
+		case <-ctx.Done():
+		}
+		select {
+		case <-time.After(grace):
+		case <-c.closed.Done():
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
