@@ -161,5 +161,5 @@ func nonNegative(config string, fields map[string]int64) error {
 
 // millis converts to the protocol's durations, rounding up so that a short one does not become "default".
 func millis(d time.Duration) int32 {
-	return int32(min((d+time.Millisecond-1).Milliseconds(), 1<<31-1))
+	return int32(min((d + time.Millisecond - 1).Milliseconds(), 1<<31-1))
 }
