@@ -12,7 +12,7 @@ import { writeOtlpProtos } from './otlp-protos.mjs';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const target = path.join(root, 'packages/protocol/src/gen');
 const descriptorTarget = path.join(root, 'packages/rpc/src/gen');
-const goTarget = path.join(root, 'clients/go/barnabas');
+const goTarget = path.join(root, 'clients/go/barnabas/v1');
 const check = process.argv.includes('--check');
 
 function generate(into) {
@@ -171,7 +171,7 @@ else if (!check) {
   fs.rmSync(target, { recursive: true, force: true });
   generate(target);
   generateDescriptors(descriptorTarget);
-  generateGo(path.dirname(goTarget));
+  generateGo(path.join(root, 'clients/go'));
 } else {
   const fresh = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-gen-'));
   const freshDescriptors = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-gen-'));
@@ -180,7 +180,7 @@ else if (!check) {
     generate(fresh);
     generateDescriptors(freshDescriptors);
     const stale = [...differences(fresh, target), ...differences(freshDescriptors, descriptorTarget)];
-    if (generateGo(freshGo)) stale.push(...differences(path.join(freshGo, 'barnabas'), goTarget));
+    if (generateGo(freshGo)) stale.push(...differences(path.join(freshGo, 'barnabas/v1'), goTarget));
     if (stale.length > 0) {
       console.error(
         `Generated code is not in step with proto/: ${stale.join(', ')}. Run npm run gen and commit the result.`,

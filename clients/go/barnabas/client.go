@@ -60,7 +60,7 @@ type gateway struct {
 // means $BARNABAS_BOOTSTRAP, or else 127.0.0.1:7600. Nothing is sent until the first operation.
 func Connect(addresses string, options ...Option) (*Client, error) {
 	c := &Client{
-		settings:       settings{clientID: "barnabas-go", requestTimeout: 10 * time.Second, logger: slog.Default()},
+		settings:       settings{clientID: "barnabas-go", requestTimeout: 10 * time.Second, logger: slog.Default(), renewAfterBytes: renewAfterBytes},
 		authenticating: make(chan struct{}, 1),
 		producers:      map[*Producer]struct{}{},
 		warnedAt:       map[string]time.Time{},

@@ -17,12 +17,13 @@ import (
 type Option func(*settings) error
 
 type settings struct {
-	tls            *tls.Config
-	authenticator  authenticator
-	clientID       string
-	requestTimeout time.Duration
-	logger         *slog.Logger
-	dialOptions    []grpc.DialOption
+	tls             *tls.Config
+	authenticator   authenticator
+	clientID        string
+	requestTimeout  time.Duration
+	logger          *slog.Logger
+	renewAfterBytes int
+	dialOptions     []grpc.DialOption
 }
 
 // WithTLS encrypts connections. A nil config trusts the system's CAs.

@@ -149,7 +149,7 @@ func (s *stream[Response]) halfClose() {
 func (s *stream[Response]) needsRenewal() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.sentBytes > renewAfterBytes
+	return s.sentBytes > s.client.renewAfterBytes
 }
 
 func (s *stream[Response]) close() {

@@ -17,7 +17,7 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { ProducerState } from '@barnabas/protocol';
-import { payloadOf, placeOf, recordsOf } from './produce/entries.js';
+import { payloadOf, placeOf, recordsOf, toBatchRecord } from './produce/entries.js';
 
 export interface RequestIdPorts {
   /** How many partitions the topic has; may create it. */
@@ -46,13 +46,13 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   check(request, requestId);
   const parts = (await Promise.all(request.entries.map((entry, at) => split(entry, at, requestId, ports)))).flat();
   const entries = parts.map((part): v1.ProduceEntry => {
-    const { topic, currentLeaderEpoch, payload: asked } = request.entries[part.entry] as v1.ProduceEntry;
+    const { topic, currentLeaderEpoch, traceparent, payload: asked } = request.entries[part.entry] as v1.ProduceEntry;
     const batch = { $case: 'batch', batch: batchOf(part, requestId, ports.now()) } as const;
     const payload: v1.ProduceEntry['payload'] =
       asked?.$case === 'conditional'
         ? { $case: 'conditional', conditional: { ...asked.conditional, payload: batch } }
         : batch;
-    return { topic, partition: part.partition, payload, currentLeaderEpoch };
+    return { topic, partition: part.partition, payload, currentLeaderEpoch, traceparent };
   });
   const { results } = await ports.produce({ ...request, entries, requestId: undefined });
   return {
@@ -108,9 +108,8 @@ async function split(
 
 function batchOf({ entry, records }: Part, requestId: string, now: number): Buffer {
   const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES });
-  for (const { key = null, value = null, headers, timestampMs: timestamp = now } of records) {
-    const named = headers.map((header) => ({ key: header.key, value: header.value ?? null }));
-    if (builder.tryAppend({ key, value, headers: named, timestamp })) continue;
+  for (const record of records) {
+    if (builder.tryAppend(toBatchRecord(record, now))) continue;
     throw new BarnabasError('MESSAGE_TOO_LARGE', 'the records of a request with an id fit one batch: send fewer');
   }
   return builder.build(producerOf(requestId, entry));

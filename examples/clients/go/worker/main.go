@@ -1,5 +1,4 @@
-// A worker of a queue: shares the records of a topic with others, and accepts or releases each.
-// go run ./worker HOST:PORT QUEUE [GROUP]    Records that begin with "bad" fail. An error ends it: start it again.
+// A queue worker. Records that begin with "bad" fail: they are retried, and then go to the topic QUEUE.dead.
 package main
 
 import (
@@ -9,44 +8,36 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 
-	b "barnabas.example/client/barnabas/v1"
-	"barnabas.example/quickstart/connection"
+	"barnabas.example/client/barnabas"
 )
 
-func work(record *b.ConsumedRecord) error {
-	if bytes.HasPrefix(record.Value, []byte("bad")) {
-		return errors.New("it is bad")
-	}
-	fmt.Println(record.Partition, record.Offset, string(record.Value))
-	return nil
-}
-
 func main() {
-	topic := os.Args[2]
-	group := append(os.Args, topic)[3]
-	channel, err := connection.Open(os.Args[1])
+	if len(os.Args) < 3 {
+		log.Fatal("usage: worker HOST:PORT[,HOST:PORT...] QUEUE [GROUP]")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	client, err := barnabas.Connect(os.Args[1], barnabas.FromEnv())
 	if err != nil {
 		log.Fatal(err)
 	}
-	stream, err := b.NewShareServiceClient(channel).ShareConsume(context.Background())
+	defer client.Close()
+
+	config := barnabas.QueueConfig{Topics: os.Args[2:3], Concurrency: 10}
+	if len(os.Args) > 3 {
+		config.Group = os.Args[3]
+	}
+	err = client.Work(ctx, config, func(ctx context.Context, job *barnabas.Record) error {
+		if bytes.HasPrefix(job.Value, []byte("bad")) {
+			return errors.New("it is bad")
+		}
+		fmt.Println(job.Partition, job.Offset, string(job.Value))
+		return nil
+	})
 	if err != nil {
 		log.Fatal(err)
-	}
-	start := &b.ShareStart{GroupId: group, Topics: []string{topic}, MaxRecords: 10}
-	stream.Send(&b.ShareConsumeRequest{Request: &b.ShareConsumeRequest_Start{Start: start}})
-	for {
-		answer, err := stream.Recv()
-		if err != nil {
-			log.Fatal(err)
-		}
-		for _, shared := range answer.GetRecords().GetRecords() {
-			record := shared.Record
-			done := &b.ShareAcknowledge{Topic: record.Topic, Partition: record.Partition, Offsets: []int64{record.Offset}, Type: b.AcknowledgeType_ACKNOWLEDGE_TYPE_ACCEPT}
-			if err := work(record); err != nil { // delivered again after a pause
-				done.Type, done.Reason = b.AcknowledgeType_ACKNOWLEDGE_TYPE_RELEASE, err.Error()
-			}
-			stream.Send(&b.ShareConsumeRequest{Request: &b.ShareConsumeRequest_Acknowledge{Acknowledge: done}})
-		}
 	}
 }

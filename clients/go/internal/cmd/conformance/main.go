@@ -1,0 +1,200 @@
+// The Go driver of the conformance suite. test/conformance/driver.ts describes its commands and events.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"barnabas.example/client/barnabas"
+)
+
+type command struct {
+	ID, Target                                    int
+	Op, Topic, Group, To                          string
+	Addresses                                     []string
+	Mechanism, Username, Password                 string
+	Partitions, ReplicationFactor                 int32
+	First, Count, Keys, Padding                   int
+	Concurrency, DeliveryLimit                    int
+	RequestTimeoutMs, IntervalMs, DelayMs, LockMs time.Duration
+	FailOn, RejectOn                              *int
+}
+
+type fields map[string]any
+
+var (
+	client *barnabas.Client
+	output sync.Mutex
+	stops  sync.Map // command id -> func() that stops it and waits
+)
+
+func (c command) emit(event string, values fields) {
+	values["id"], values["event"] = c.ID, event
+	output.Lock()
+	defer output.Unlock()
+	_ = json.NewEncoder(os.Stdout).Encode(values)
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	commands := make(chan command)
+	go func() {
+		defer stop()
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			var c command
+			if err := json.Unmarshal(lines.Bytes(), &c); err != nil {
+				panic(err)
+			}
+			commands <- c
+		}
+	}()
+	var running sync.WaitGroup
+	for ctx.Err() == nil {
+		select {
+		case c := <-commands:
+			ctx, cancel := context.WithCancel(ctx)
+			done := make(chan struct{})
+			stops.Store(c.ID, func() { cancel(); <-done })
+			running.Go(func() {
+				defer close(done)
+				c.report(c.run(ctx))
+			})
+			if c.Op == "connect" {
+				<-done
+			}
+		case <-ctx.Done():
+		}
+	}
+	running.Wait()
+	if client != nil {
+		if err := client.Close(); err != nil {
+			panic(err)
+		}
+	}
+}
+
+func (c command) report(err error) {
+	if err == nil {
+		c.emit("done", fields{})
+	} else if known, ok := errors.AsType[*barnabas.Error](err); ok {
+		c.emit("failed", fields{"code": known.Code, "message": err.Error()})
+	} else {
+		c.emit("failed", fields{"code": "UNKNOWN", "message": err.Error()})
+	}
+}
+
+func (c command) run(ctx context.Context) (err error) {
+	switch c.Op {
+	case "connect":
+		options := []barnabas.Option{barnabas.WithRequestTimeout(c.RequestTimeoutMs * time.Millisecond)}
+		switch c.Mechanism {
+		case "PLAIN":
+			options = append(options, barnabas.WithPlain(c.Username, c.Password))
+		case "SCRAM-SHA-512":
+			options = append(options, barnabas.WithScramSHA512(c.Username, c.Password))
+		}
+		client, err = barnabas.Connect(strings.Join(c.Addresses, ","), options...)
+		return err
+	case "createTopic":
+		return client.CreateTopic(ctx, c.Topic, barnabas.TopicConfig{Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor})
+	case "produce":
+		return c.produce(ctx)
+	case "consume":
+		return c.consume(ctx)
+	case "work":
+		return c.work(ctx)
+	case "transform":
+		config := barnabas.TransformConfig{Group: c.Group, Topics: []string{c.Topic}}
+		return client.Transform(ctx, config, func(_ context.Context, record *barnabas.Record) ([]barnabas.Message, error) {
+			return []barnabas.Message{{Topic: c.To, Key: record.Key, Value: record.Value}}, nil
+		})
+	case "stop":
+		stop, _ := stops.Load(c.Target)
+		stop.(func())()
+		return nil
+	case "lag":
+		lag, err := client.GroupLag(ctx, c.Group)
+		if err == nil {
+			c.emit("lag", fields{"total": lag.Total})
+		}
+		return err
+	}
+	return fmt.Errorf("unknown op %q", c.Op)
+}
+
+func number(record *barnabas.Record) int {
+	n, err := strconv.Atoi(strings.TrimSpace(string(record.Value)))
+	if err != nil {
+		panic(err)
+	}
+	return n
+}
+
+func (c command) produce(ctx context.Context) error {
+	producer, err := client.NewProducer(barnabas.ProducerConfig{})
+	if err != nil {
+		return err
+	}
+	for n := c.First; n < c.First+c.Count && ctx.Err() == nil; n++ {
+		value := strconv.Itoa(n) + strings.Repeat(" ", c.Padding)
+		producer.Send(ctx, barnabas.Message{Topic: c.Topic, Key: fmt.Appendf(nil, "k%d", n%c.Keys), Value: []byte(value)})
+		time.Sleep(c.IntervalMs * time.Millisecond)
+	}
+	return producer.Close(context.Background())
+}
+
+func (c command) consume(ctx context.Context) error {
+	report := func(event string) func([]barnabas.TopicPartition) {
+		return func(names []barnabas.TopicPartition) {
+			var partitions []int32
+			for _, name := range names {
+				partitions = append(partitions, name.Partition)
+			}
+			c.emit(event, fields{"partitions": partitions})
+		}
+	}
+	records := client.Read(ctx, barnabas.ReadConfig{Topic: c.Topic, Start: barnabas.Earliest})
+	if c.Group != "" {
+		records = client.Consume(ctx, barnabas.GroupConfig{
+			Group: c.Group, Topics: []string{c.Topic}, Start: barnabas.Earliest,
+			OnAssigned: report("assigned"), OnRevoked: report("revoked"), OnLost: report("lost"),
+		})
+	}
+	for record, err := range records {
+		if err != nil {
+			return err
+		}
+		time.Sleep(c.DelayMs * time.Millisecond)
+		c.emit("record", fields{"partition": record.Partition, "offset": record.Offset, "n": number(record)})
+	}
+	return nil
+}
+
+func (c command) work(ctx context.Context) error {
+	config := barnabas.QueueConfig{
+		Topics: []string{c.Topic}, Group: c.Group, Concurrency: c.Concurrency, MaxDeliveries: c.DeliveryLimit,
+		LockDuration: c.LockMs * time.Millisecond, RetryBackoff: 50 * time.Millisecond,
+	}
+	return client.Work(ctx, config, func(_ context.Context, record *barnabas.Record) error {
+		n := number(record)
+		c.emit("job", fields{"n": n, "deliveryCount": record.DeliveryCount})
+		time.Sleep(c.DelayMs * time.Millisecond)
+		if c.FailOn != nil && n == *c.FailOn {
+			return errors.New("failed as requested")
+		}
+		if c.RejectOn != nil && n == *c.RejectOn {
+			return barnabas.Reject(errors.New("rejected as requested"))
+		}
+		return nil
+	})
+}

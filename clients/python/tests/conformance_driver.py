@@ -1,0 +1,171 @@
+"""The Python driver of the conformance suite. test/conformance/driver.ts describes its commands and events.
+
+python conformance_driver.py blocking|asyncio
+"""
+
+import asyncio
+import json
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import barnabas
+from barnabas import Output, Record, TopicPartition, aio
+
+output = threading.Lock()
+
+
+class Command:
+    def __init__(self, line: bytes) -> None:
+        self.fields = json.loads(line)
+        self.stop: Callable[[], None] = lambda: None
+        self.ended = asyncio.Event()
+
+    def __getattr__(self, name: str) -> Any:
+        return self.fields.get(name)
+
+    def emit(self, event: str, **values: object) -> None:
+        with output:
+            print(json.dumps({"id": self.id, "event": event, **values}), flush=True)
+
+    def client_options(self) -> dict[str, Any]:
+        kind = {"PLAIN": barnabas.Plain, "SCRAM-SHA-512": barnabas.Scram}.get(self.mechanism)
+        credentials = kind and kind(self.username, self.password)
+        return {"tls": False, "credentials": credentials, "request_timeout": self.requestTimeoutMs / 1000}
+
+    def records(self) -> Iterator[tuple[str, str]]:
+        for n in range(self.first, self.first + self.count):
+            yield f"k{n % self.keys}", f"{n}{' ' * self.padding}"
+
+    def consumer_options(self) -> dict[str, Any]:
+        def report(event: str) -> Callable[[list[TopicPartition]], None]:
+            return lambda partitions: self.emit(event, partitions=[one.partition for one in partitions])
+
+        callbacks = {f"on_{event}": report(event) for event in ("assigned", "revoked", "lost") if self.group}
+        return {"group": self.group, "start": "earliest", **callbacks}
+
+    def worker_options(self) -> dict[str, Any]:
+        limits = {"concurrency": self.concurrency, "max_deliveries": self.deliveryLimit}
+        return {"group": self.group, "lock_duration": self.lockMs / 1000, "retry_backoff": 0.05, **limits}
+
+    def on_record(self, record: Record) -> None:
+        self.emit("record", partition=record.partition, offset=record.offset, n=int(record.text))
+
+    def begin_job(self, job: Record) -> None:
+        self.emit("job", n=int(job.text), deliveryCount=job.delivery_count)
+
+    def end_job(self, job: Record) -> None:
+        if int(job.text) == self.failOn:
+            raise RuntimeError("failed as requested")
+        if int(job.text) == self.rejectOn:
+            raise barnabas.Reject("rejected as requested")
+
+    def copy(self, record: Record) -> Output:
+        return Output(self.to, record.value, key=record.key)
+
+
+def run_blocking(client: barnabas.Client, c: Command) -> None:
+    def handle(job: Record) -> None:
+        c.begin_job(job)
+        time.sleep(c.delayMs / 1000)
+        c.end_job(job)
+
+    if c.op == "createTopic":
+        client.admin.create_topic(c.topic, c.partitions, replication_factor=c.replicationFactor)
+    elif c.op == "lag":
+        c.emit("lag", total=client.admin.group_lag(c.group).total)
+    elif c.op == "produce":
+        with client.producer() as producer:
+            for key, value in c.records():
+                producer.send(c.topic, value, key=key)
+                time.sleep(c.intervalMs / 1000)
+    elif c.op == "consume":
+        consumer = client.consume(c.topic, **c.consumer_options())
+        c.stop = consumer.stop
+        for record in consumer:
+            time.sleep(c.delayMs / 1000)
+            c.on_record(record)
+    else:
+        is_worker = c.op == "work"
+        task = (
+            client.work(c.topic, handle, **c.worker_options())
+            if is_worker
+            else client.transform(c.topic, c.copy, group=c.group)
+        )
+        c.stop = task.stop
+        task.wait()
+
+
+async def run_asyncio(client: aio.Client, c: Command) -> None:
+    async def handle(job: Record) -> None:
+        c.begin_job(job)
+        await asyncio.sleep(c.delayMs / 1000)
+        c.end_job(job)
+
+    if c.op == "createTopic":
+        await client.admin.create_topic(c.topic, c.partitions, replication_factor=c.replicationFactor)
+    elif c.op == "lag":
+        c.emit("lag", total=(await client.admin.group_lag(c.group)).total)
+    elif c.op == "produce":
+        async with client.producer() as producer:
+            for key, value in c.records():
+                await producer.send(c.topic, value, key=key)
+                await asyncio.sleep(c.intervalMs / 1000)
+    elif c.op == "consume":
+        consumer = client.consume(c.topic, **c.consumer_options())
+        c.stop = consumer.stop
+        async for record in consumer:
+            await asyncio.sleep(c.delayMs / 1000)
+            c.on_record(record)
+    else:
+        is_worker = c.op == "work"
+        task = (
+            client.work(c.topic, handle, **c.worker_options())
+            if is_worker
+            else client.transform(c.topic, c.copy, group=c.group)
+        )
+        c.stop = task.stop
+        await task.wait()
+
+
+async def main(interface: str) -> None:
+    loop = asyncio.get_running_loop()
+    loop.set_default_executor(ThreadPoolExecutor(64))
+    lines = asyncio.StreamReader()
+    transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
+    loop.add_signal_handler(signal.SIGTERM, transport.close)
+    first = Command(await lines.readline())
+    client = (aio.Client if interface == "asyncio" else barnabas.Client)(first.addresses, **first.client_options())
+    first.emit("done")
+    commands: dict[int, Command] = {}
+
+    async def run(c: Command) -> None:
+        try:
+            if c.op == "stop":
+                commands[c.target].stop()
+                await commands[c.target].ended.wait()
+            elif isinstance(client, aio.Client):
+                await run_asyncio(client, c)
+            else:
+                await asyncio.to_thread(run_blocking, client, c)
+            c.emit("done")
+        except Exception as error:
+            c.emit("failed", code=getattr(error, "code", "UNKNOWN"), message=repr(error))
+        c.ended.set()
+
+    tasks = []
+    async for line in lines:
+        command = Command(line)
+        commands[command.id] = command
+        tasks.append(asyncio.create_task(run(command)))
+    client.stop()
+    await asyncio.gather(*tasks)
+    await (client.close() if isinstance(client, aio.Client) else asyncio.to_thread(client.close))
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1]))

@@ -1,0 +1,32 @@
+/** Compares the record numbers that were seen with those that were sent: 0 to `sent` - 1. */
+
+export interface Expectation {
+  readonly sent: number;
+  /** Record n has the key n % keys. If this is set, every record must appear once, and in order within its key. */
+  readonly exactlyOnceWithKeys?: number;
+}
+
+/** Returns one line for each kind of violation. */
+export function violations(seen: readonly number[], { sent, exactlyOnceWithKeys: keys }: Expectation): string[] {
+  const found = { lost: [] as number[], unexpected: [] as number[], duplicated: [] as number[], reordered: [] as number[] };
+  const unique = new Set<number>();
+  const highest = new Map<number, number>();
+  for (const n of seen) {
+    if (!(Number.isInteger(n) && n >= 0 && n < sent)) found.unexpected.push(n);
+    else if (keys !== undefined) {
+      if (unique.has(n)) found.duplicated.push(n);
+      else if (n < (highest.get(n % keys) ?? -1)) found.reordered.push(n);
+      else highest.set(n % keys, n);
+    }
+    unique.add(n);
+  }
+  for (let n = 0; n < sent; n++) if (!unique.has(n)) found.lost.push(n);
+  return Object.entries(found)
+    .filter(([, numbers]) => numbers.length > 0)
+    .map(([kind, numbers]) => `${numbers.length} ${kind}: ${numbers.slice(0, 10).join(', ')}`);
+}
+
+export function verify(what: string, seen: readonly number[], expectation: Expectation): void {
+  const lines = violations(seen, expectation);
+  if (lines.length > 0) throw new Error(`${what}: ${lines.join('; ')}`);
+}

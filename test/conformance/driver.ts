@@ -1,0 +1,138 @@
+/**
+ * Runs the driver program of a client library, and collects its events.
+ *
+ * A driver reads one JSON command per line and prints one JSON event per line. Commands have `id` and `op`, and run
+ * concurrently. Each ends with the event `done`, or `failed` with `code` and `message`. On SIGTERM the driver stops
+ * all commands cleanly and exits with status 0. Record n has the key `k${n % keys}` and the value n plus `padding`
+ * spaces. The type Command lists the operations and their events.
+ */
+import { spawn } from 'node:child_process';
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
+import { createWriteStream } from 'node:fs';
+import { createInterface } from 'node:readline';
+import type { Program } from '../support/examples.js';
+
+export type Command =
+  /** The first command. It creates the client, without TLS. */
+  | { op: 'connect'; addresses: readonly string[]; requestTimeoutMs: number; mechanism?: string; username?: string; password?: string }
+  | { op: 'createTopic'; topic: string; partitions: number; replicationFactor: number }
+  /** Sends the records without waiting for each, and ends when all are acknowledged. */
+  | { op: 'produce'; topic: string; first: number; count: number; keys: number; padding: number; intervalMs: number }
+  /** From the earliest offset. Prints `record` after the delay, and in a group `assigned`, `revoked` and `lost`. */
+  | { op: 'consume'; topic: string; group?: string; delayMs: number }
+  /** Prints `job` before the delay. The handler throws for record `failOn`, and rejects record `rejectOn`. */
+  | { op: 'work'; topic: string; group: string; concurrency: number; delayMs: number; lockMs: number; deliveryLimit: number; failOn?: number; rejectOn?: number }
+  /** Copies keys and values exactly once. */
+  | { op: 'transform'; topic: string; to: string; group: string }
+  /** Stops the command with the id `target`, and ends after it. */
+  | { op: 'stop'; target: number }
+  /** Prints `lag`. */
+  | { op: 'lag'; group: string };
+
+export interface DriverEvent {
+  readonly id: number;
+  readonly event: 'done' | 'failed' | 'record' | 'job' | 'assigned' | 'revoked' | 'lost' | 'lag';
+  readonly n?: number;
+  readonly deliveryCount?: number;
+  readonly partitions?: readonly number[];
+  readonly total?: number;
+  readonly code?: string;
+  readonly message?: string;
+}
+
+/** A command that has been sent, and its events so far. */
+export class Run {
+  readonly events: DriverEvent[] = [];
+  /** The numbers of its records or jobs, in the order of their events. */
+  readonly numbers: number[] = [];
+  end: DriverEvent | undefined;
+
+  constructor(
+    readonly id: number,
+    readonly command: Command,
+  ) {}
+
+  /** Throws if the command has failed. */
+  get isDone(): boolean {
+    if (this.end?.event === 'failed') throw new Error(`${this.command.op} failed: ${this.end.message}`);
+    return this.end !== undefined;
+  }
+
+  /** The partitions that a member of a group owns now. */
+  get owned(): ReadonlySet<number> {
+    const owned = new Set<number>();
+    for (const { event, partitions = [] } of this.events) {
+      for (const partition of partitions) {
+        if (event === 'assigned') owned.add(partition);
+        else owned.delete(partition);
+      }
+    }
+    return owned;
+  }
+
+  count(kind: DriverEvent['event']): number {
+    return this.events.filter(({ event }) => event === kind).length;
+  }
+}
+
+const TIMEOUT_MS = 120_000;
+
+/** Polls until the condition holds. */
+export async function waitFor(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  const deadline = performance.now() + TIMEOUT_MS;
+  while (!(await holds())) {
+    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+}
+
+export class Driver {
+  /** The exit status, or the signal. */
+  readonly exited: Promise<number | string | null>;
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #runs: Run[] = [];
+
+  constructor({ command, args, environment }: Program, logFile: string) {
+    this.#child = spawn(command, args, { env: { ...process.env, ...environment } });
+    this.#child.stdin.on('error', () => {});
+    this.#child.stderr.pipe(createWriteStream(logFile, { flags: 'a' }));
+    createInterface({ input: this.#child.stdout }).on('line', (line) => {
+      const event = JSON.parse(line) as DriverEvent;
+      const run = this.#runs[event.id];
+      if (run === undefined) throw new Error(`the driver printed an event with an unknown id: ${line}`);
+      run.events.push(event);
+      if (event.n !== undefined) run.numbers.push(event.n);
+      if (event.event === 'done' || event.event === 'failed') run.end = event;
+    });
+    this.exited = new Promise((resolve) => {
+      this.#child.once('close', (status, signal) => {
+        const message = `the driver exited with ${signal ?? status}; see ${logFile}`;
+        for (const run of this.#runs) run.end ??= { id: run.id, event: 'failed', message };
+        resolve(signal ?? status);
+      });
+    });
+  }
+
+  start(command: Command): Run {
+    const run = new Run(this.#runs.length, command);
+    this.#runs.push(run);
+    this.#child.stdin.write(`${JSON.stringify({ id: run.id, ...command })}\n`);
+    return run;
+  }
+
+  /** Runs a command to its end, and rejects if it fails. */
+  async call(command: Command): Promise<Run> {
+    const run = this.start(command);
+    await waitFor(command.op, () => run.isDone);
+    return run;
+  }
+
+  async stop(run: Run): Promise<void> {
+    await this.call({ op: 'stop', target: run.id });
+    await waitFor(`${run.command.op} to stop`, () => run.isDone);
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+}

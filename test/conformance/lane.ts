@@ -1,0 +1,139 @@
+/**
+ * One library on one route, directly or through nginx, with its own topics and groups. Its producer writes a topic
+ * that a reader, a group, a queue worker and an exactly-once step consume for the whole run.
+ */
+import path from 'node:path';
+import type { BarnabasClient } from '@barnabas/client';
+import type { Program } from '../support/examples.js';
+import { verify } from './checker.js';
+import { Driver, waitFor } from './driver.js';
+import type { Command, Run } from './driver.js';
+
+export const PARTITIONS = 2;
+export const REQUEST_TIMEOUT_MS = 3_000;
+const KEYS = 16;
+
+export interface LaneOptions {
+  readonly library: string;
+  readonly route: 'direct' | 'nginx';
+  readonly program: Program;
+  readonly addresses: readonly string[];
+  readonly logs: string;
+  /** Reads what the lane has written, independently of its library. */
+  readonly observer: BarnabasClient;
+}
+
+/** Collects the committed values of a topic from its beginning, until the client is closed. */
+export async function follow(client: BarnabasClient, topic: string, partitions: number): Promise<string[]> {
+  const consumer = client.consumer({ isolationLevel: 'read_committed' });
+  await consumer.assign(Array.from({ length: partitions }, (_, partition) => ({ topic, partition, position: 'earliest' as const })));
+  const values: string[] = [];
+  void (async () => {
+    for await (const { value } of consumer) values.push(String(value).trim());
+  })();
+  return values;
+}
+
+export class Lane {
+  readonly name: string;
+  readonly driver: Driver;
+  /** The members of the group, the workers and the exactly-once steps, including those that have ended. */
+  readonly members: Run[] = [];
+  readonly workers: Run[] = [];
+  readonly transforms: Run[] = [];
+  readonly #drivers: Driver[] = [];
+  #reader: Run | undefined;
+  #input: string[] = [];
+  #output: string[] = [];
+  #sent = 0;
+
+  constructor(readonly options: LaneOptions) {
+    this.name = `${options.library}-${options.route}`;
+    this.driver = this.newDriver();
+  }
+
+  newDriver(): Driver {
+    const driver = new Driver(this.options.program, path.join(this.options.logs, `${this.name}.log`));
+    this.#drivers.push(driver);
+    return driver;
+  }
+
+  async connect(driver: Driver): Promise<void> {
+    await driver.call({ op: 'connect', addresses: this.options.addresses, requestTimeoutMs: REQUEST_TIMEOUT_MS });
+  }
+
+  async createTopic(topic: string, partitions: number): Promise<void> {
+    await this.driver.call({ op: 'createTopic', topic, partitions, replicationFactor: 3 });
+  }
+
+  async start(): Promise<void> {
+    const { name, driver, options } = this;
+    await this.connect(driver);
+    await Promise.all([name, `${name}.out`, `${name}.dead`].map((topic) => this.createTopic(topic, PARTITIONS)));
+    this.#input = await follow(options.observer, name, PARTITIONS);
+    this.#output = await follow(options.observer, `${name}.out`, PARTITIONS);
+    this.#reader = driver.start({ op: 'consume', topic: name, delayMs: 0 });
+    this.join(driver);
+  }
+
+  /** Starts another member, worker and exactly-once step. */
+  join(driver: Driver): readonly [member: Run, worker: Run, transform: Run] {
+    const topic = this.name;
+    const limits = { concurrency: 16, delayMs: 0, lockMs: 30_000, deliveryLimit: 100 };
+    const member = driver.start({ op: 'consume', topic, group: `${topic}-group`, delayMs: 0 });
+    const worker = driver.start({ op: 'work', topic, group: `${topic}-queue`, ...limits });
+    const transform = driver.start({ op: 'transform', topic, to: `${topic}.out`, group: `${topic}-transform` });
+    this.members.push(member);
+    this.workers.push(worker);
+    this.transforms.push(transform);
+    return [member, worker, transform];
+  }
+
+  /** Stops expecting these commands to run without a failure: their process is about to be killed. */
+  excuse(runs: readonly Run[]): void {
+    for (const run of runs) run.end = { id: run.id, event: 'done' };
+  }
+
+  async produce(count: number, { intervalMs = 0, padding = 0 } = {}): Promise<void> {
+    const command: Command = { op: 'produce', topic: this.name, first: this.#sent, count, keys: KEYS, padding, intervalMs };
+    this.#sent += count;
+    await this.driver.call(command);
+  }
+
+  /** The number of records that the group has processed more than once. */
+  get repeated(): number {
+    const numbers = this.members.flatMap((member) => member.numbers);
+    return numbers.length - new Set(numbers).size;
+  }
+
+  get written(): number {
+    return this.#input.length;
+  }
+
+  /** Waits until every consumer has every record, and checks the guarantees of each. */
+  async settle(): Promise<void> {
+    const sent = this.#sent;
+    const once = { sent, exactlyOnceWithKeys: KEYS };
+    const views = () =>
+      [
+        ['the produced topic', this.#input.map(Number), once],
+        ['the reader', this.#reader?.numbers ?? [], once],
+        ['the group', this.members.flatMap((member) => member.numbers), { sent }],
+        ['the queue', this.workers.flatMap((worker) => worker.numbers), { sent }],
+        ['the exactly-once output', this.#output.map(Number), once],
+      ] as const;
+    const verifyAll = () => views().forEach(([what, seen, expectation]) => verify(what, seen, expectation));
+    await waitFor('all records', () => {
+      for (const run of [this.#reader, ...this.members, ...this.workers, ...this.transforms]) void run?.isDone;
+      return views().every(([, seen]) => new Set(seen).size >= sent);
+    }).catch((error: Error) => {
+      if (error.message.startsWith('timed out')) verifyAll();
+      throw error;
+    });
+    verifyAll();
+  }
+
+  kill(): void {
+    for (const driver of this.#drivers) driver.signal('SIGKILL');
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * The conformance suite: the same scenarios against the Python, Go and TypeScript libraries, directly and through
+ * nginx with default settings, on a cluster of three brokers and two gateways. Needs Python, Go and nginx; it
+ * installs nginx with apt-get if it is missing.
+ */
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { BarnabasClient } from '@barnabas/client';
+import { silentLogger } from '@barnabas/common';
+import { ChaosCluster } from '../faults/chaos/cluster.js';
+import { chosen, endWith, withDataDirectory } from '../support/long-run.js';
+import { Lane } from './lane.js';
+import { installProxies, startProxy } from './proxies.js';
+import { inEach, SCENARIOS, SHORT_SCENARIOS, sigterm } from './scenarios.js';
+import type { Stage } from './scenarios.js';
+import { driverOf, LIBRARIES } from './toolchains.js';
+
+const ROUTES = ['direct', 'nginx'] as const;
+const NAMES = Object.keys(SCENARIOS) as (keyof typeof SCENARIOS)[];
+const HELP = `npm run suite -- conformance [options]
+
+  --short             fewer records, and only ${Object.keys(SHORT_SCENARIOS).join(', ')}
+  --scenarios a,b     any of ${NAMES.join(', ')}
+  --libraries a,b     any of ${LIBRARIES.join(', ')}
+  --routes a,b        any of ${ROUTES.join(', ')}
+  --data-dir DIR      keep data and logs here (default: a temporary directory, removed after a good run)`;
+
+const { values } = parseArgs({
+  options: {
+    short: { type: 'boolean', default: false },
+    scenarios: { type: 'string' },
+    libraries: { type: 'string', default: LIBRARIES.join(',') },
+    routes: { type: 'string', default: ROUTES.join(',') },
+    'data-dir': { type: 'string' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+async function step(name: string, run: () => Promise<void>): Promise<void> {
+  const started = performance.now();
+  await run().catch((error: Error) => Promise.reject(new Error(`${name}\n${error.message}`)));
+  console.log(`ok      ${name} (${((performance.now() - started) / 1000).toFixed(1)} s)`);
+}
+
+async function main(directory: string): Promise<number> {
+  const scenarios = chosen(values.scenarios ?? Object.keys(values.short ? SHORT_SCENARIOS : SCENARIOS).join(), NAMES, 'scenario');
+  const routes = chosen(values.routes, ROUTES, 'route');
+  const libraries = chosen(values.libraries, LIBRARIES, 'library');
+  installProxies('nginx');
+  const programs = await Promise.all(libraries.map(async (library) => ({ library, program: await driverOf(library) })));
+  const exits: string[] = [];
+  const cluster = await ChaosCluster.start({
+    shape: { controllers: 1, brokers: 3, gateways: 2 },
+    dataDir: directory,
+    logLevel: 'info',
+    isDirect: true,
+    set: {
+      'min.insync.replicas': 2,
+      'group.consumer.heartbeat.interval.ms': 500,
+      'offsets.topic.num.partitions': 3,
+      'transaction.state.log.num.partitions': 3,
+      'share.coordinator.state.topic.num.partitions': 3,
+    },
+    onUnexpectedExit: (node, how) => exits.push(`${node.name} ${how}`),
+  });
+  const proxy = await startProxy('nginx', directory, cluster.bootstrap);
+  const bootstrap = cluster.of('broker').map(({ address }) => address);
+  const observer = new BarnabasClient({ bootstrap, environment: { logger: silentLogger } });
+  const logs = path.join(directory, 'logs');
+  const lanes = programs.flatMap((one) =>
+    routes.map((route) => new Lane({ ...one, route, addresses: route === 'nginx' ? [proxy.address] : cluster.bootstrap, logs, observer })),
+  );
+  const stage: Stage = { cluster, observer, lanes, directory, records: values.short ? 60 : 300 };
+  console.log(`lanes: ${lanes.map(({ name }) => name).join(', ')}`);
+  try {
+    await step('start', () =>
+      inEach(stage, async (lane) => {
+        await lane.start();
+        await lane.produce(20);
+        await lane.settle();
+      }),
+    );
+    for (const name of scenarios) await step(name, () => SCENARIOS[name](stage));
+    await step('sigterm', () => sigterm(stage));
+    if (exits.length > 0) throw new Error(exits.join('\n'));
+    return 0;
+  } catch (error) {
+    console.log(`FAILED  ${(error as Error).message}\nThe logs are in ${logs}`);
+    return 1;
+  } finally {
+    for (const lane of lanes) lane.kill();
+    proxy.stop();
+    await observer.close(0);
+    await cluster.close();
+  }
+}
+
+if (values.help) console.log(HELP);
+else endWith(() => withDataDirectory(values['data-dir'], 'conformance', main));
