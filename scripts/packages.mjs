@@ -178,6 +178,32 @@ async function fromFile() {
   return folder;
 }
 
+/** Unpacks `git archive` of these arguments into a new folder, and returns it. */
+function exported(name, ...what) {
+  const folder = path.join(work, name);
+  fs.mkdirSync(folder);
+  run(root, 'git', 'archive', '--output', `${folder}.tar`, ...what);
+  run(folder, 'tar', '-xf', `${folder}.tar`);
+  return folder;
+}
+
+/** Builds and runs the Go quickstart in a new module, with the commands of docs/client-go.md. */
+function runGoProgram(name, replacement, bootstrap) {
+  const module = path.join(work, name);
+  const environment = [
+    ...['GOPRIVATE=barnabas.example', 'GIT_ALLOW_PROTOCOL=file', 'GIT_CONFIG_COUNT=1'],
+    ...[`GIT_CONFIG_KEY_0=url.file://${root}.insteadOf`, 'GIT_CONFIG_VALUE_0=https://barnabas.example/barnabas'],
+  ];
+  const go = (...args) => run(module, 'env', ...environment, 'go', ...args);
+  fs.mkdirSync(module);
+  fs.copyFileSync(path.join(root, 'examples/clients/go/main.go'), path.join(module, 'main.go'));
+  go('mod', 'init', 'shop');
+  go('mod', 'edit', '-require', 'barnabas.example/client@v0.0.0', '-replace', `barnabas.example/client=${replacement}`);
+  go('mod', 'tidy');
+  const output = go('run', '.', bootstrap, name);
+  expect(output.includes('hello 9'), `main.go prints ${output}`);
+}
+
 async function fromGit(served) {
   const folder = await step('npm install GIT-URL in an empty project', () => project('from-git', `git+file://${root}`));
   const version = run(folder, 'npx', '--no', '--', 'barnabas', '--version').trim();
@@ -192,18 +218,22 @@ async function fromGit(served) {
       const output = run(work, python, path.join(root, 'examples/clients/python/quickstart.py'), bootstrap, 'python');
       expect(output.includes('hello 9'), `quickstart.py prints ${output}`);
     });
-    await step('a Go module that requires ours, and a program that uses it', () => {
-      const module = path.join(work, 'go');
-      fs.mkdirSync(module);
-      for (const name of ['main.go', 'connection']) {
-        fs.cpSync(path.join(root, 'examples/clients/go', name), path.join(module, name), { recursive: true });
-      }
-      run(module, 'go', 'mod', 'init', 'barnabas.example/quickstart');
-      const replacement = `barnabas.example/client=${path.join(root, 'clients/go')}`;
-      run(module, 'go', 'mod', 'edit', '-require', 'barnabas.example/client@v0.0.0', '-replace', replacement);
-      run(module, 'go', 'mod', 'tidy');
-      const output = run(module, 'go', 'run', '.', bootstrap, 'go');
-      expect(output.includes('hello 9'), `main.go prints ${output}`);
+    await step('pip install of a wheel, built from the source distribution', () => {
+      const python = path.join(work, 'python', 'bin', 'python');
+      const pip = (...args) => run(work, python, '-m', 'pip', ...args, '--quiet');
+      pip('uninstall', '--yes', 'barnabas-grpc');
+      pip('install', 'build', 'grpcio-tools==1.86.0', 'setuptools>=77');
+      run(work, python, '-m', 'build', '--no-isolation', '--outdir', 'wheels', exported('python-source', 'HEAD', 'proto', 'clients/python') + '/clients/python');
+      pip('install', '--no-index', '--find-links', 'wheels', 'barnabas-grpc');
+      const output = run(work, python, path.join(root, 'examples/clients/python/quickstart.py'), bootstrap, 'wheel');
+      expect(output.includes('hello 9'), `quickstart.py prints ${output}`);
+    });
+    await step('a Go module that takes ours from an archive', () =>
+      runGoProgram('go-archive', exported('go-source', 'HEAD:clients/go'), bootstrap),
+    );
+    await step('a Go module that takes ours from a git URL', () => {
+      const commit = run(root, 'git', 'rev-parse', 'HEAD').trim();
+      runGoProgram('go-git', `barnabas.example/barnabas.git/clients/go@${commit}`, bootstrap);
     });
   });
 }

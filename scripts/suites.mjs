@@ -36,6 +36,9 @@ export const suites = {
     alerts: ['each alert fires, and its runbook resolves it', program('faults/alerts/main')],
   },
   Compatibility: {
+    libraries: ['linters, type checks and tests of the Python and Go libraries', program('conformance/libraries')],
+    conformance: ['all client libraries under the same faults, also through nginx', program('conformance/main')],
+    pipeline: ['a Python pipeline behind HAProxy while its gateways restart', program('conformance/pipeline')],
     interop: ['example clients in every installed language', ['scripts/interop.mjs']],
     'kafka-programs': ["Apache Kafka's tools and Java clients", program('compatibility/kafka-programs/main')],
     'kafka-suites': ['the test suites of Kafka client libraries', program('compatibility/kafka-suites/main')],
@@ -51,6 +54,7 @@ export const suites = {
     'bench:kafka': ['Barnabas compared with Apache Kafka', program('bench/kafka/main')],
     'bench:queues': ['share groups compared with RabbitMQ', program('bench/queues/main')],
     'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
+    'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
     failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],
     disks: ['sync rate of file systems', program('bench/disks')],
     'queues:waiting': ['coordinator load time with many delayed records', program('faults/queues/waiting')],

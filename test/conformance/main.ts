@@ -7,7 +7,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
-import { ChaosCluster } from '../faults/chaos/cluster.js';
+import { ProcessCluster } from '../support/process-cluster.js';
 import { chosen, endWith, withDataDirectory } from '../support/long-run.js';
 import { Lane } from './lane.js';
 import { installProxies, startProxy } from './proxies.js';
@@ -49,7 +49,7 @@ async function main(directory: string): Promise<number> {
   installProxies('nginx');
   const programs = await Promise.all(libraries.map(async (library) => ({ library, program: await driverOf(library) })));
   const exits: string[] = [];
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 2 },
     dataDir: directory,
     logLevel: 'info',

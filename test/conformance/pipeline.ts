@@ -9,7 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { BarnabasClient } from '@barnabas/client';
-import { ChaosCluster } from '../faults/chaos/cluster.js';
+import { ProcessCluster } from '../support/process-cluster.js';
 import { endWith, withDataDirectory } from '../support/long-run.js';
 import { repository } from '../support/node-process.js';
 import { verify } from './checker.js';
@@ -29,7 +29,7 @@ async function main(directory: string): Promise<number> {
   installProxies('haproxy');
   const interpreter = await python();
   const exits: string[] = [];
-  const cluster = await ChaosCluster.start({
+  const cluster = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 1, gateways: 2 },
     dataDir: directory,
     logLevel: 'info',

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { installPackages } from '../faults/connectors/postgres-server.js';
-import { freePorts } from '../support/ports.js';
+import { reservePort } from '../support/ports.js';
 import { waitFor } from './driver.js';
 
 export type ProxyKind = 'nginx' | 'haproxy';
@@ -46,7 +46,7 @@ ${gateways.map((gateway, index) => `  server gateway-${index} ${gateway} proto h
 `;
 
 export async function startProxy(kind: ProxyKind, directory: string, gateways: readonly string[]): Promise<RunningProxy> {
-  const [port = 0] = await freePorts(1);
+  const port = await reservePort();
   const address = `127.0.0.1:${port}`;
   const folder = fs.mkdtempSync(path.join(directory, `${kind}-`));
   const [config, log] = [path.join(folder, 'config'), path.join(folder, 'log')];

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
-import type { ChaosCluster } from '../faults/chaos/cluster.js';
+import type { ProcessCluster } from '../support/process-cluster.js';
 import { Server } from '../support/server.js';
 import { waitFor } from './driver.js';
 import type { Command } from './driver.js';
@@ -12,7 +12,7 @@ import type { Lane } from './lane.js';
 import { startProxy } from './proxies.js';
 
 export interface Stage {
-  readonly cluster: ChaosCluster;
+  readonly cluster: ProcessCluster;
   readonly observer: BarnabasClient;
   readonly lanes: readonly Lane[];
   readonly directory: string;

@@ -183,8 +183,7 @@ function isBuilt(language: Language): boolean {
 /** Builds what is not built yet, and tells how to start the example called `name`. */
 export async function example(language: Language, name: string): Promise<Program> {
   const folder = folderOf(language);
-  fs.mkdirSync(cache, { recursive: true });
-  await alone(path.join(cache, `${language}.lock`), async () => {
+  await withBuildLock(language, async () => {
     if (isBuilt(language)) return;
     for (const old of fs.readdirSync(cache)) {
       if (new RegExp(`^${language}-[0-9a-f]{12}$`).test(old)) fs.rmSync(path.join(cache, old), { recursive: true });
@@ -197,7 +196,9 @@ export async function example(language: Language, name: string): Promise<Program
 }
 
 /** Test files run side by side, and several need the same build. A lock of a process that is gone counts for nothing. */
-async function alone(lock: string, work: () => Promise<void>): Promise<void> {
+export async function withBuildLock<T>(language: Language, work: () => Promise<T>): Promise<T> {
+  const lock = path.join(cache, `${language}.lock`);
+  fs.mkdirSync(cache, { recursive: true });
   for (;;) {
     try {
       fs.writeFileSync(lock, String(process.pid), { flag: 'wx' });
@@ -209,7 +210,7 @@ async function alone(lock: string, work: () => Promise<void>): Promise<void> {
     }
   }
   try {
-    await work();
+    return await work();
   } finally {
     fs.rmSync(lock, { force: true });
   }
@@ -230,7 +231,9 @@ const DONE = '.done';
 function folderOf(language: Language): string {
   const hash = createHash('sha256');
   const recipe = path.join(repository, 'test', 'support', 'examples.ts');
-  for (const root of [path.join(examples, language), proto, recipe]) addTo(hash, root);
+  const library = { python: 'python/src/barnabas', go: 'go/barnabas' }[language as string];
+  const sources = library === undefined ? [] : [path.join(repository, 'clients', library)];
+  for (const root of [path.join(examples, language), proto, recipe, ...sources]) addTo(hash, root);
   return path.join(cache, `${language}-${hash.digest('hex').slice(0, 12)}`);
 }
 
@@ -239,5 +242,7 @@ function addTo(hash: ReturnType<typeof createHash>, file: string): void {
     hash.update(file).update(fs.readFileSync(file));
     return;
   }
-  for (const name of fs.readdirSync(file).sort()) addTo(hash, path.join(file, name));
+  // What a library's build generates is covered by proto/.
+  const generated = file.startsWith(proto) ? [] : ['v1', '__pycache__'];
+  for (const name of fs.readdirSync(file).sort()) if (!generated.includes(name)) addTo(hash, path.join(file, name));
 }

@@ -195,7 +195,9 @@ def test_a_failed_transform_continues_without_duplicates(client: Client, topic: 
         client.wait()
     with client.transform(topic, double, group=topic):
         until(lambda: len(read(client, f"{topic}-out")) >= 100)
-    assert sorted(one.text for one in read(client, f"{topic}-out")) == sorted(f"{n}{s}" for n in range(50) for s in "ab")
+    assert sorted(one.text for one in read(client, f"{topic}-out")) == sorted(
+        f"{n}{s}" for n in range(50) for s in "ab"
+    )
     assert client.admin.group_lag(topic).total == 0
 
 

@@ -57,7 +57,9 @@ def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Secured]:
         "barnabas.sasl.plain.users": "admin:secret",
     }
     with Node(config) as node:
-        profile = f"bootstrap.servers={node.address}\nsecurity.protocol=SASL_SSL\nssl.truststore.location=certs/ca.pem\n"
+        profile = (
+            f"bootstrap.servers={node.address}\nsecurity.protocol=SASL_SSL\nssl.truststore.location=certs/ca.pem\n"
+        )
         (folder / "admin.properties").write_text(profile + "sasl.username=admin\nsasl.password=secret\n")
         for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):
             arguments = ("--profile", "./admin.properties", "users", "set", "ann", "--mechanism", mechanism)

@@ -44,7 +44,7 @@ function expectTenRecords(output: string): void {
         .map((n) => `hello ${n}`),
     );
   }
-  expect(output).toMatch(/wrote to partition \d+ from offset \d+/);
+  expect(output).toMatch(/wrote to partition \d+ (from|at) offset \d+/);
 }
 
 describe('clients in other languages', () => {

@@ -20,7 +20,7 @@ const run = promisify(execFile);
 const FIRST_BUILD_MS = 900_000;
 const PASSWORD = 'ann, "=secret" é';
 /** Those whose example logs in by SCRAM; the others are given a token of theirs. */
-const WITH_SCRAM = ['python', 'go', 'java'] as const;
+const WITH_SCRAM = ['python', 'java'] as const;
 
 const present = LANGUAGES.filter((language) => leftOut(language) === undefined);
 const withScram = WITH_SCRAM.filter((language) => present.includes(language));

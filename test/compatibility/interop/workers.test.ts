@@ -51,8 +51,10 @@ for (const language of WITH_WORKER.filter((one) => !LANGUAGES.includes(one))) {
 test(
   'they share the records, and each is worked on once',
   async () => {
-    const jobs = client.queue('jobs', { deliveryCountLimit: 2, retryBackoffMs: 1 });
-    // Sets what holds for the group.
+    const settings = { deliveryCountLimit: 2, retryBackoffMs: 1 };
+    const jobs = client.queue('jobs', settings);
+    // The group's configuration overrides the defaults that the example workers send.
+    await client.admin().shareGroups().alterConfig('jobs', settings);
     const first = jobs.consumer({ maxRecords: 1 });
     await jobs.send({ value: 'first' });
     for await (const record of first) {

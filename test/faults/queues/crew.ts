@@ -87,7 +87,7 @@ export class Crew {
       else onWorked({ worker: worker.name, atMs: performance.now(), number });
     });
     child.once('error', (error) => onProblem(`${worker.name} cannot start: ${error.message}`));
-    // Workers of examples/clients end at an error, and are to be started again: docs say so.
+    // Restarts workers that were killed, and the Java example, which exits on an error.
     child.once('exit', () => {
       worker.isHindered = true;
       setTimeout(() => {

@@ -133,7 +133,8 @@ class Run {
       })),
     );
     const queue = this.client.queue(QUEUE, QUEUE_OPTIONS);
-    // Workers in other languages have no settings of their own: these hold for the group.
+    // The group's configuration overrides the defaults that the example workers send.
+    await this.client.admin().shareGroups().alterConfig(QUEUE, QUEUE_OPTIONS);
     const first = queue.consumer({ maxRecords: 1 });
     while (first.lockDurationMs === 0) await sleep(20);
     await first.close();
