@@ -223,7 +223,16 @@ async function fromGit(served) {
       const pip = (...args) => run(work, python, '-m', 'pip', ...args, '--quiet');
       pip('uninstall', '--yes', 'barnabas-grpc');
       pip('install', 'build', 'grpcio-tools==1.86.0', 'setuptools>=77');
-      run(work, python, '-m', 'build', '--no-isolation', '--outdir', 'wheels', exported('python-source', 'HEAD', 'proto', 'clients/python') + '/clients/python');
+      run(
+        work,
+        python,
+        '-m',
+        'build',
+        '--no-isolation',
+        '--outdir',
+        'wheels',
+        exported('python-source', 'HEAD', 'proto', 'clients/python') + '/clients/python',
+      );
       pip('install', '--no-index', '--find-links', 'wheels', 'barnabas-grpc');
       const output = run(work, python, path.join(root, 'examples/clients/python/quickstart.py'), bootstrap, 'wheel');
       expect(output.includes('hello 9'), `quickstart.py prints ${output}`);

@@ -8,7 +8,12 @@ export interface Expectation {
 
 /** Returns one line for each kind of violation. */
 export function violations(seen: readonly number[], { sent, exactlyOnceWithKeys: keys }: Expectation): string[] {
-  const found = { lost: [] as number[], unexpected: [] as number[], duplicated: [] as number[], reordered: [] as number[] };
+  const found = {
+    lost: [] as number[],
+    unexpected: [] as number[],
+    duplicated: [] as number[],
+    reordered: [] as number[],
+  };
   const unique = new Set<number>();
   const highest = new Map<number, number>();
   for (const n of seen) {

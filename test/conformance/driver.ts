@@ -14,14 +14,31 @@ import type { Program } from '../support/examples.js';
 
 export type Command =
   /** The first command. It creates the client, without TLS. */
-  | { op: 'connect'; addresses: readonly string[]; requestTimeoutMs: number; mechanism?: string; username?: string; password?: string }
+  | {
+      op: 'connect';
+      addresses: readonly string[];
+      requestTimeoutMs: number;
+      mechanism?: string;
+      username?: string;
+      password?: string;
+    }
   | { op: 'createTopic'; topic: string; partitions: number; replicationFactor: number }
   /** Sends the records without waiting for each, and ends when all are acknowledged. */
   | { op: 'produce'; topic: string; first: number; count: number; keys: number; padding: number; intervalMs: number }
   /** From the earliest offset. Prints `record` after the delay, and in a group `assigned`, `revoked` and `lost`. */
   | { op: 'consume'; topic: string; group?: string; delayMs: number }
   /** Prints `job` before the delay. The handler throws for record `failOn`, and rejects record `rejectOn`. */
-  | { op: 'work'; topic: string; group: string; concurrency: number; delayMs: number; lockMs: number; deliveryLimit: number; failOn?: number; rejectOn?: number }
+  | {
+      op: 'work';
+      topic: string;
+      group: string;
+      concurrency: number;
+      delayMs: number;
+      lockMs: number;
+      deliveryLimit: number;
+      failOn?: number;
+      rejectOn?: number;
+    }
   /** Copies keys and values exactly once. */
   | { op: 'transform'; topic: string; to: string; group: string }
   /** Stops the command with the id `target`, and ends after it. */

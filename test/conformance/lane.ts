@@ -26,7 +26,9 @@ export interface LaneOptions {
 /** Collects the committed values of a topic from its beginning, until the client is closed. */
 export async function follow(client: BarnabasClient, topic: string, partitions: number): Promise<string[]> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
-  await consumer.assign(Array.from({ length: partitions }, (_, partition) => ({ topic, partition, position: 'earliest' as const })));
+  await consumer.assign(
+    Array.from({ length: partitions }, (_, partition) => ({ topic, partition, position: 'earliest' as const })),
+  );
   const values: string[] = [];
   void (async () => {
     for await (const { value } of consumer) values.push(String(value).trim());
@@ -95,7 +97,15 @@ export class Lane {
   }
 
   async produce(count: number, { intervalMs = 0, padding = 0 } = {}): Promise<void> {
-    const command: Command = { op: 'produce', topic: this.name, first: this.#sent, count, keys: KEYS, padding, intervalMs };
+    const command: Command = {
+      op: 'produce',
+      topic: this.name,
+      first: this.#sent,
+      count,
+      keys: KEYS,
+      padding,
+      intervalMs,
+    };
     this.#sent += count;
     await this.driver.call(command);
   }

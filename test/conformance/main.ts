@@ -43,7 +43,11 @@ async function step(name: string, run: () => Promise<void>): Promise<void> {
 }
 
 async function main(directory: string): Promise<number> {
-  const scenarios = chosen(values.scenarios ?? Object.keys(values.short ? SHORT_SCENARIOS : SCENARIOS).join(), NAMES, 'scenario');
+  const scenarios = chosen(
+    values.scenarios ?? Object.keys(values.short ? SHORT_SCENARIOS : SCENARIOS).join(),
+    NAMES,
+    'scenario',
+  );
   const routes = chosen(values.routes, ROUTES, 'route');
   const libraries = chosen(values.libraries, LIBRARIES, 'library');
   installProxies('nginx');
@@ -68,7 +72,10 @@ async function main(directory: string): Promise<number> {
   const observer = new BarnabasClient({ bootstrap, environment: { logger: silentLogger } });
   const logs = path.join(directory, 'logs');
   const lanes = programs.flatMap((one) =>
-    routes.map((route) => new Lane({ ...one, route, addresses: route === 'nginx' ? [proxy.address] : cluster.bootstrap, logs, observer })),
+    routes.map(
+      (route) =>
+        new Lane({ ...one, route, addresses: route === 'nginx' ? [proxy.address] : cluster.bootstrap, logs, observer }),
+    ),
   );
   const stage: Stage = { cluster, observer, lanes, directory, records: values.short ? 60 : 300 };
   console.log(`lanes: ${lanes.map(({ name }) => name).join(', ')}`);

@@ -51,7 +51,9 @@ async function main(directory: string): Promise<number> {
     });
   try {
     await untilMailed(1);
-    const [orders = [], bills = []] = await Promise.all(['orders', 'bills'].map((topic) => follow(observer, topic, PARTITIONS)));
+    const [orders = [], bills = []] = await Promise.all(
+      ['orders', 'bills'].map((topic) => follow(observer, topic, PARTITIONS)),
+    );
     for (const gateway of cluster.of('gateway')) {
       console.log(`restarting ${gateway.name} after ${new Set(mailed).size} of ${ORDERS} bills`);
       await cluster.stop(gateway);

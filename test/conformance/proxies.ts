@@ -45,7 +45,11 @@ listen barnabas
 ${gateways.map((gateway, index) => `  server gateway-${index} ${gateway} proto h2`).join('\n')}
 `;
 
-export async function startProxy(kind: ProxyKind, directory: string, gateways: readonly string[]): Promise<RunningProxy> {
+export async function startProxy(
+  kind: ProxyKind,
+  directory: string,
+  gateways: readonly string[],
+): Promise<RunningProxy> {
   const port = await reservePort();
   const address = `127.0.0.1:${port}`;
   const folder = fs.mkdtempSync(path.join(directory, `${kind}-`));

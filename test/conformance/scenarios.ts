@@ -23,7 +23,9 @@ export interface Stage {
 /** Runs a step in all lanes, and rejects with the failures of all. */
 export async function inEach({ lanes }: Pick<Stage, 'lanes'>, step: (lane: Lane) => Promise<void>): Promise<void> {
   const failures: string[] = [];
-  await Promise.all(lanes.map((lane) => step(lane).catch((error: Error) => failures.push(`${lane.name}: ${error.message}`))));
+  await Promise.all(
+    lanes.map((lane) => step(lane).catch((error: Error) => failures.push(`${lane.name}: ${error.message}`))),
+  );
   if (failures.length > 0) throw new Error(failures.join('\n'));
 }
 
@@ -90,11 +92,22 @@ async function slowHandler(stage: Stage): Promise<void> {
     const [topic, failing] = [`${lane.name}.slow`, `${lane.name}.failing`];
     await Promise.all([topic, `${topic}.dead`, failing, `${failing}.dead`].map((name) => lane.createTopic(name, 1)));
     const records = { op: 'produce', first: 0, keys: 3, padding: 0, intervalMs: 0 } as const;
-    await Promise.all([driver.call({ ...records, topic, count: 1 }), driver.call({ ...records, topic: failing, count: 3 })]);
+    await Promise.all([
+      driver.call({ ...records, topic, count: 1 }),
+      driver.call({ ...records, topic: failing, count: 3 }),
+    ]);
     const work = { op: 'work', concurrency: 2, deliveryLimit: 3 } as const;
     const member = driver.start({ op: 'consume', topic, group: `${topic}-group`, delayMs: 5_000 });
     const slow = driver.start({ ...work, topic, group: topic, delayMs: 5_000, lockMs: 3_000 });
-    const fast = driver.start({ ...work, topic: failing, group: failing, delayMs: 0, lockMs: 30_000, failOn: 1, rejectOn: 2 });
+    const fast = driver.start({
+      ...work,
+      topic: failing,
+      group: failing,
+      delayMs: 0,
+      lockMs: 30_000,
+      failOn: 1,
+      rejectOn: 2,
+    });
     const letters = await follow(stage.observer, `${failing}.dead`, 1);
     await waitFor('the slow records and the dead letters', async () => {
       if ([member, slow, fast].some((run) => run.isDone)) throw new Error('a consumer ended by itself');
@@ -105,7 +118,14 @@ async function slowHandler(stage: Stage): Promise<void> {
     await Promise.all([member, slow, fast].map((run) => driver.stop(run)));
     const lag = await driver.call({ op: 'lag', group: `${topic}-group` });
     assert.deepEqual(
-      { member: member.numbers, lost: member.count('lost'), lag: lag.events[0]?.total, slow: slow.numbers, fast: fast.numbers.sort(), letters: letters.sort() },
+      {
+        member: member.numbers,
+        lost: member.count('lost'),
+        lag: lag.events[0]?.total,
+        slow: slow.numbers,
+        fast: fast.numbers.sort(),
+        letters: letters.sort(),
+      },
       { member: [0], lost: 0, lag: 0, slow: [0], fast: [0, 1, 1, 1, 2], letters: ['1', '2'] },
     );
   });
@@ -140,12 +160,20 @@ async function wrongCredentials(stage: Stage): Promise<void> {
     ];
     for (const password of ['guess', 'secret']) {
       const driver = lane.newDriver();
-      await driver.call({ op: 'connect', addresses, requestTimeoutMs: REQUEST_TIMEOUT_MS, mechanism: 'SCRAM-SHA-512', username: 'ann', password });
+      await driver.call({
+        op: 'connect',
+        addresses,
+        requestTimeoutMs: REQUEST_TIMEOUT_MS,
+        mechanism: 'SCRAM-SHA-512',
+        username: 'ann',
+        password,
+      });
       if (password === 'secret') await driver.call(produce);
       else {
         const runs = commands.map((command) => driver.start(command));
         await waitFor('the operations to fail', () => runs.every(({ end }) => end !== undefined));
-        for (const { command, end } of runs) assert.equal(end?.code, 'SASL_AUTHENTICATION_FAILED', `${command.op}: ${JSON.stringify(end)}`);
+        for (const { command, end } of runs)
+          assert.equal(end?.code, 'SASL_AUTHENTICATION_FAILED', `${command.op}: ${JSON.stringify(end)}`);
       }
       driver.signal('SIGKILL');
     }

@@ -15,7 +15,10 @@ const run = promisify(execFile);
 
 async function main(directory: string): Promise<number> {
   const counts = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [1, 100];
-  const programs = { go: [await goProgram('throughput')], python: [await python(), path.join(PYTHON_CLIENT, 'bench', 'throughput.py')] };
+  const programs = {
+    go: [await goProgram('throughput')],
+    python: [await python(), path.join(PYTHON_CLIENT, 'bench', 'throughput.py')],
+  };
   for (const [library, [command = '', ...args]] of Object.entries(programs)) {
     for (const partitions of counts) {
       const dataDir = path.join(directory, `${library}-${partitions}`);

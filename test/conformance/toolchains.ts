@@ -43,6 +43,9 @@ export async function driverOf(library: Library): Promise<Program> {
   if (library === 'typescript') {
     return { command: process.execPath, args: [path.join(__dirname, 'drivers', 'typescript.js')], environment: {} };
   }
-  const args = [path.join(PYTHON_CLIENT, 'tests', 'conformance_driver.py'), library === 'python' ? 'blocking' : 'asyncio'];
+  const args = [
+    path.join(PYTHON_CLIENT, 'tests', 'conformance_driver.py'),
+    library === 'python' ? 'blocking' : 'asyncio',
+  ];
   return { command: await python(), args, environment: {} };
 }
