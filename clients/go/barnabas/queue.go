@@ -267,11 +267,17 @@ func (w *worker) detach(l *link) {
 }
 
 func (w *worker) tick(l *link) (renew bool) {
-	if now := time.Now(); l.renewalInterval > 0 && !now.Before(l.renewAt) {
+	stopping := w.stop.Err() != nil
+	if l.renewalInterval == 0 { // The server accepts nothing before it has sent started.
+		if l.closed = stopping && len(w.jobs) == 0; l.closed {
+			l.halfClose()
+		}
+		return false
+	}
+	if now := time.Now(); !now.Before(l.renewAt) {
 		l.renewAt = now.Add(l.renewalInterval)
 		w.renewLocks(l)
 	}
-	stopping := w.stop.Err() != nil
 	if !l.draining {
 		if l.draining = stopping || l.needsRenewal(); l.draining {
 			l.send(&pb.ShareConsumeRequest{Request: &pb.ShareConsumeRequest_Drain{Drain: &pb.ShareDrain{}}})

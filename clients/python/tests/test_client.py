@@ -19,7 +19,8 @@ from barnabas.testing import Node
 
 @pytest.fixture
 def client(barnabas_client: Client, topic: str) -> Client:
-    barnabas_client.admin.create_topic(topic, 2)
+    for name, partitions in ((topic, 2), (f"{topic}-out", 1)):
+        barnabas_client.admin.create_topic(name, partitions)
     return barnabas_client
 
 
@@ -182,6 +183,9 @@ def test_a_delay_becomes_a_delivery_time(client: Client, topic: str) -> None:
     client.producer().send(topic, "later", delay=60).result()
     [record] = read(client, topic)
     assert int(record.header("barnabas.deliver.at.ms") or 0) == record.timestamp_ms + 60_000
+    with client.transform(topic, lambda _: Output(f"{topic}-out", "", headers={"barnabas.delay.ms": "5"}), group=topic):
+        until(lambda: read(client, f"{topic}-out"))
+    assert read(client, f"{topic}-out")[0].header("barnabas.deliver.at.ms") is not None
 
 
 def test_a_failed_transform_continues_without_duplicates(client: Client, topic: str) -> None:

@@ -151,8 +151,13 @@ class QueueSession(Session):
                     del self._jobs[job.key]
 
     def _tick(self, link: _Link) -> bool:
+        if link.renewal_interval is None:  # The server accepts nothing before it has sent `started`.
+            if self.stopping and not self._jobs:
+                link.closed = True
+                link.stream.half_close()
+            return False
         now = time.monotonic()
-        if link.renewal_interval is not None and now >= link.renew_at:
+        if now >= link.renew_at:
             link.renew_at = now + link.renewal_interval
             self._renew_locks(link)
         if not link.draining and (self.stopping or link.stream.sent_bytes > RENEW_AFTER_BYTES):

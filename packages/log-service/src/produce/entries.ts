@@ -5,7 +5,7 @@
  * The request as a whole is checked before anything of it is written, and refused with INVALID_REQUIRED_ACKS,
  * INVALID_REQUEST (no entries, too many entries or records, a negative timeout) or RECORD_LIST_TOO_LARGE.
  */
-import { BarnabasError, DELIVER_AT_HEADER, v1 } from '@barnabas/protocol';
+import { BarnabasError, toStoredHeader, v1 } from '@barnabas/protocol';
 import type { Record, RecordHeader } from '@barnabas/protocol';
 import type { WriteCondition } from './write-port.js';
 
@@ -131,16 +131,6 @@ export function toBatchRecord({ key, value, headers, timestampMs }: v1.Record, n
     key: key ?? null,
     value: value ?? null,
     timestamp: timestampMs ?? now,
-    headers: headers.length === 0 ? NO_HEADERS : headers.map((header) => toHeader(header, now)),
+    headers: headers.length === 0 ? NO_HEADERS : headers.map((header) => toStoredHeader(header, now)),
   };
-}
-
-/** Of a queue's record: delivered after so many milliseconds, by the clock of the node that takes it. */
-const DELAY_HEADER = 'barnabas.delay.ms';
-
-function toHeader({ key, value }: v1.Header, now: number): RecordHeader {
-  const delayMs = key === DELAY_HEADER && value !== undefined ? Number(value.toString()) : NaN;
-  // What is no time says nothing: a record is not to be lost for it.
-  if (!Number.isSafeInteger(now + delayMs) || delayMs <= 0) return { key, value: value ?? null };
-  return { key: DELIVER_AT_HEADER, value: Buffer.from(String(now + delayMs)) };
 }

@@ -25,4 +25,4 @@ export { markCompressed, markWaiting } from './mark-waiting.js';
 export { decodeRecords, iterateRecords, RecordReader } from './records.js';
 export type { DecodeOptions, RecordSpan } from './records.js';
 export * from './types.js';
-export { DELIVER_AT_HEADER, keptUntilMs, waitsUntilMs } from './waiting.js';
+export { DELIVER_AT_HEADER, keptUntilMs, toStoredHeader, waitsUntilMs } from './waiting.js';

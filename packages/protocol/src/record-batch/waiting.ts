@@ -3,10 +3,23 @@
  * on the hot path: so the largest timestamp in a batch's header also counts the time until which such a record is kept.
  * Timestamps of records are not touched.
  */
-import type { Record } from './types.js';
+import type { Record, RecordHeader } from './types.js';
 
 /** Not delivered by queues before this time: milliseconds since 1970, as text. */
 export const DELIVER_AT_HEADER = 'barnabas.deliver.at.ms';
+
+/** Delays a thin client's record by this many milliseconds, by the clock of the node that receives it. */
+const DELAY_HEADER = 'barnabas.delay.ms';
+
+/** A thin client's header as it is stored: a delay becomes a delivery time. A malformed delay is kept as it is. */
+export function toStoredHeader(
+  { key, value }: { readonly key: string; readonly value?: Buffer | undefined },
+  now: number,
+): RecordHeader {
+  const delayMs = key === DELAY_HEADER && value !== undefined ? Number(value.toString()) : NaN;
+  if (!Number.isSafeInteger(now + delayMs) || delayMs <= 0) return { key, value: value ?? null };
+  return { key: DELIVER_AT_HEADER, value: Buffer.from(String(now + delayMs)) };
+}
 
 const [MIN_AFTER_MS, MAX_AFTER_MS] = [10 * 60_000, 24 * 3_600_000];
 

@@ -11,7 +11,7 @@ import type { AppendCondition, OpenTransaction, ProducerRecord } from '@barnabas
 import { callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { assert } from '@barnabas/common';
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, toStoredHeader, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { IdleProducers } from './idle-producers.js';
 import { RequestIdentity } from './request-identity.js';
@@ -129,7 +129,7 @@ export class ThinTransaction {
       for (const [index, record] of part.records.entries()) {
         if (!producer.writable) await producer.drained();
         const sent = transaction.send(
-          toRecord(part.topic, part.partition, record),
+          toRecord(part.topic, part.partition, record, this.#router.environment.clock.now()),
           index === 0 ? conditionOf(part) : undefined,
         );
         // The commit reports a failure.
@@ -180,13 +180,13 @@ function conditionOf({ expectedEndOffset, expectedKeys }: v1.TransactRecords): A
   return { expectedKeys, ...(expectedEndOffset === undefined ? {} : { expectedEndOffset }) };
 }
 
-function toRecord(topic: string, partition: number | undefined, record: v1.Record): ProducerRecord {
+function toRecord(topic: string, partition: number | undefined, record: v1.Record, now: number): ProducerRecord {
   const { key = null, value = null, headers, timestampMs } = record;
   return {
     topic,
     key,
     value,
-    headers: headers.map((header) => ({ key: header.key, value: header.value ?? null })),
+    headers: headers.map((header) => toStoredHeader(header, now)),
     ...(partition === undefined ? {} : { partition }),
     ...(timestampMs === undefined ? {} : { timestamp: timestampMs }),
   };
