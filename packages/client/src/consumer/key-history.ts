@@ -1,6 +1,7 @@
 /** The records of one key, page by page from the leader of its partition: ReadKey. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
+import { existingTopic } from '../cluster/existing-topic.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 import { partitionForKey } from '../producer/murmur2.js';
 import type { ConsumerRecord, RecordBytes } from '../records.js';
@@ -12,7 +13,7 @@ export interface HistoryOptions {
   readonly from?: number;
   /** Default read_committed: what a service decides by is decided itself. */
   readonly isolationLevel?: 'read_committed' | 'read_uncommitted';
-  /** Of each page. ms, default 30,000. */
+  /** For each page. ms, default 30,000. If it is set, a missing topic is waited for as long; otherwise for 5,000 ms. */
   readonly timeoutMs?: number;
 }
 
@@ -21,10 +22,11 @@ export async function* keyHistory(
   router: ClusterRouter,
   topic: string,
   key: RecordBytes,
-  { partition: asked, from = 0, isolationLevel = 'read_committed', timeoutMs = 30_000 }: HistoryOptions = {},
+  { partition: asked, from = 0, isolationLevel = 'read_committed', timeoutMs: given }: HistoryOptions = {},
 ): AsyncGenerator<ConsumerRecord, void, undefined> {
   const bytes = Buffer.from(key as string);
-  const known = await router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false });
+  const known = await existingTopic(router, topic, given);
+  const timeoutMs = given ?? 30_000;
   const partition = asked ?? partitionForKey(bytes, known.partitions.length);
   const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
   const level = isolationLevel === 'read_committed' ? READ_COMMITTED : READ_UNCOMMITTED;

@@ -26,6 +26,18 @@ test('it has what was there, shows what is written, and forgets what is deleted'
   expect([table.has('b'), String(table.get('d')), table.size]).toEqual([false, 'new', 3]);
 });
 
+test('a missing topic is rejected within seconds, unless the caller gives a time to wait for it', async () => {
+  const { client, environment } = harness;
+  const patient = client.table('later', { timeoutMs: 20_000 });
+  const began = environment.time.monotonic();
+  const missing = { errorName: 'UNKNOWN_TOPIC_OR_PARTITION', message: expect.stringContaining('later') as string };
+  await expect(harness.run(client.table('later'))).rejects.toMatchObject(missing);
+  await expect(harness.run(client.history('later', 'key').next())).rejects.toMatchObject(missing);
+  expect(environment.time.monotonic() - began).toBeLessThanOrEqual(10_000);
+  harness.cluster.createTopic('later', 1);
+  expect((await harness.run(patient)).size).toBe(0);
+});
+
 test('two tables of one topic agree once they are current, and tell of changes', async () => {
   const [one, other] = [await open(), await open()];
   const changes: string[] = [];

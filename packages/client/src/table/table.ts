@@ -7,6 +7,7 @@
 import { deferred } from '@barnabas/common';
 import { BarnabasError, conflictOf, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
+import { existingTopic } from '../cluster/existing-topic.js';
 import { listOffsets } from '../consumer/list-offsets.js';
 import { FetchSession } from '../fetch/fetch-session.js';
 import { partitionForKey } from '../producer/murmur2.js';
@@ -16,7 +17,10 @@ import { TablePartition, rowName } from './table-partition.js';
 import type { TableChange, TableRow } from './table-partition.js';
 
 export interface TableOptions {
-  /** For the table to be current, and for each write to show in it. ms, default 30,000. */
+  /**
+   * How long to wait for the table to be current, and for each write to appear in it. ms, default 30,000. If it is set, a
+   * missing topic is waited for as long; otherwise for 5,000 ms.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -26,6 +30,7 @@ const FETCH = { maxBytes: 1024 * 1024, minBytes: 1, maxWaitMs: 500, isolationLev
 export class Table {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
+  readonly #topicTimeoutMs: number | undefined;
   readonly #session: FetchSession;
   readonly #producer: Producer;
   readonly #partitions: TablePartition[] = [];
@@ -40,11 +45,12 @@ export class Table {
   constructor(
     router: ClusterRouter,
     readonly name: string,
-    { timeoutMs = 30_000 }: TableOptions,
+    { timeoutMs }: TableOptions,
     onClosed: () => void,
   ) {
     this.#router = router;
-    this.#timeoutMs = timeoutMs;
+    this.#timeoutMs = timeoutMs ?? 30_000;
+    this.#topicTimeoutMs = timeoutMs;
     this.#onClosed = onClosed;
     this.#session = new FetchSession(router, { ...FETCH, windowBytes: WINDOW_BYTES });
     this.#producer = new Producer(router, { lingerMs: 0 });
@@ -53,8 +59,7 @@ export class Table {
 
   /** Resolves when the table has everything that was acknowledged before the call. */
   async open(): Promise<void> {
-    const options = { timeoutMs: this.#timeoutMs, allowAutoTopicCreation: false };
-    const { partitions } = await this.#router.view.ensureTopic(this.name, options);
+    const { partitions } = await existingTopic(this.#router, this.name, this.#topicTimeoutMs);
     await Promise.all(partitions.map((_, partition) => this.#begin(partition)));
     await this.current();
   }
