@@ -110,7 +110,9 @@ export class ShareRelay {
         .describeShareGroups({ groupIds: [groupId] }, forwarded);
       return { error: groups[0]?.error };
     }).catch((error: BarnabasError) => {
+      if (error.retriable) return this.#pause();
       if (error.errorName !== 'GROUP_ID_NOT_FOUND') throw error;
+      return undefined;
     });
   }
 
