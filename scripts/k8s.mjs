@@ -82,7 +82,8 @@ for (const value of check ? refused : []) {
 function keepOwn(name, text) {
   const own = text
     .split(/^---$/m)
-    .filter((one) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(one));
+    .filter((one) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(one))
+    .filter((one) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(one));
   const file = path.join(cache, name);
   fs.mkdirSync(cache, { recursive: true });
   fs.writeFileSync(file, own.join('---'));

@@ -185,6 +185,20 @@ gateway:
   service:
     type: ClusterIP
     annotations: {}
+  # An Ingress for gRPC clients outside of Kubernetes (docs/proxies.md).
+  ingress:
+    enabled: false
+    host: ""
+    tlsSecretName: ""    # the certificate for that host; empty: the controller's default certificate
+    controller: nginx    # nginx (ingress-nginx), traefik or other: selects the annotations that gRPC streams need
+    ingressClassName: "" # default: the controller's name
+    annotations: {}      # added to those of the chart, and override them
+  # Or a GRPCRoute of the Gateway API.
+  grpcRoute:
+    enabled: false
+    parentRefs: []       # [{ name: public, namespace: gateways }]
+    hostnames: []
+    annotations: {}
   # KEDA has no passwords. Where auth.enabled asks for them, it comes by port 7601, with a certificate that this authority
   # has signed: a Secret with ca.crt. Not the authority of tls, whose certificates make a node.
   keda: { caSecret: "" }

@@ -31,7 +31,13 @@ metadata:
   labels:
     {{- include "barnabas.labels" . | nindent 4 }}
     {{- $selector | nindent 4 }}
-  {{- with .Values.gateway.service.annotations }}
+  {{- $annotations := deepCopy (.Values.gateway.service.annotations | default dict) }}
+  {{- $ingress := .Values.gateway.ingress | default dict }}
+  {{- if and $ingress.enabled (eq ($ingress.controller | default "") "traefik") }}
+  {{- /* Traefik takes the backend's protocol from the Service. */}}
+  {{- $annotations = merge $annotations (dict "traefik.ingress.kubernetes.io/service.serversscheme" (ternary "https" "h2c" .Values.tls.enabled)) }}
+  {{- end }}
+  {{- with $annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -135,6 +135,51 @@ export const variants = {
       for (const { spec } of services) assert.equal(spec.ipFamilyPolicy, 'PreferDualStack');
     },
   },
+  'ingress-nginx': {
+    values: [
+      ...[
+        'gateway.ingress.enabled=true',
+        'gateway.ingress.host=log.example.com',
+        'gateway.ingress.tlsSecretName=public',
+      ],
+      ...['tls.enabled=true', 'tls.secretName=t'],
+    ],
+    more: ['--set-string', 'gateway.ingress.annotations.nginx\\.ingress\\.kubernetes\\.io/proxy-read-timeout=60'],
+    holds({ all }) {
+      const { metadata, spec } = all.find(({ kind }) => kind === 'Ingress');
+      const annotation = (name) => metadata.annotations[`nginx.ingress.kubernetes.io/${name}`];
+      assert.deepEqual(['backend-protocol', 'proxy-body-size', 'proxy-read-timeout'].map(annotation), [
+        'GRPCS',
+        '0',
+        '60',
+      ]);
+      assert.deepEqual(
+        [spec.ingressClassName, spec.tls],
+        ['nginx', [{ hosts: ['log.example.com'], secretName: 'public' }]],
+      );
+      assert.deepEqual(spec.rules[0].http.paths[0].backend.service, {
+        name: 'variant-gateway',
+        port: { name: 'grpc' },
+      });
+    },
+  },
+  'traefik-and-grpc-route': {
+    values: [
+      ...['gateway.ingress.enabled=true', 'gateway.ingress.host=log.example.com', 'gateway.ingress.controller=traefik'],
+      ...['gateway.grpcRoute.enabled=true', 'gateway.grpcRoute.parentRefs[0].name=public'],
+      'gateway.grpcRoute.hostnames={log.example.com}',
+    ],
+    holds({ all }) {
+      const find = (kind) => all.find((one) => one.kind === kind && one.metadata.name === 'variant-gateway');
+      assert.equal(find('Service').metadata.annotations['traefik.ingress.kubernetes.io/service.serversscheme'], 'h2c');
+      assert.equal(find('Ingress').spec.ingressClassName, 'traefik');
+      assert.deepEqual(find('GRPCRoute').spec, {
+        parentRefs: [{ name: 'public' }],
+        hostnames: ['log.example.com'],
+        rules: [{ backendRefs: [{ name: 'variant-gateway', port: 7600 }] }],
+      });
+    },
+  },
   'kafka-at-brokers': {
     values: ['broker.kafka.enabled=true', 'broker.perPod=2', 'networkPolicy.enabled=true'],
     holds({ all, podOf }) {
@@ -196,6 +241,9 @@ export const refused = [
   'auth.certificates.enabled=true',
   'tls.enabled=true,tls.secretName=t,auth.enabled=true,auth.secretName=u,auth.certificates.enabled=true',
   'gateway.keda.caSecret=a',
+  'gateway.ingress.enabled=true',
+  'gateway.grpcRoute.enabled=true',
+  'mode=development,gateway.ingress.enabled=true,gateway.ingress.host=log.example.com',
   'broker.external.enabled=true',
   'broker.perPod=2,broker.external.enabled=true,broker.external.type=NodePort',
   'broker.kafka.enabled=true,broker.kafka.external=true',
