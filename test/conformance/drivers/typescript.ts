@@ -1,0 +1,187 @@
+/** The conformance driver of the TypeScript client: reads one JSON command per line, and prints one JSON event per line. */
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BarnabasClient, BarnabasError, RejectRecord } from '@barnabas/client';
+import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
+
+/** Each operation uses some of these fields. */
+interface Command {
+  readonly id: number;
+  readonly op: keyof typeof OPERATIONS;
+  readonly addresses: readonly string[];
+  readonly requestTimeoutMs: number;
+  readonly mechanism?: string;
+  readonly username: string;
+  readonly password: string;
+  readonly topic: string;
+  readonly partitions: number;
+  readonly replicationFactor: number;
+  readonly first: number;
+  readonly count: number;
+  readonly keys: number;
+  readonly padding: number;
+  readonly intervalMs: number;
+  readonly group?: string;
+  readonly delayMs: number;
+  readonly concurrency: number;
+  readonly lockMs: number;
+  readonly deliveryLimit: number;
+  readonly failOn?: number;
+  readonly rejectOn?: number;
+  readonly to: string;
+  readonly target: number;
+}
+
+type Operation = (command: Command, stopped: AbortSignal) => Promise<void>;
+
+const FROM_EARLIEST = { autoOffsetReset: 'earliest', isolationLevel: 'read_committed' } as const;
+const running = new Map<number, { readonly stop: AbortController; readonly ended: Promise<void> }>();
+let connected: BarnabasClient | undefined;
+
+function client(): BarnabasClient {
+  if (connected === undefined) throw new Error('The first command must be connect.');
+  return connected;
+}
+
+const emit = (id: number, event: string, fields: object = {}): void =>
+  console.log(JSON.stringify({ id, event, ...fields }));
+const numberOf = ({ value }: Pick<ConsumerRecord, 'value'>): number => Number.parseInt(String(value), 10);
+
+const connect: Operation = async ({ addresses, requestTimeoutMs, mechanism, username, password }) => {
+  const login = { 'sasl.mechanism': mechanism ?? '', 'sasl.username': username, 'sasl.password': password };
+  const security = mechanism === undefined ? {} : { security: { 'security.protocol': 'SASL_PLAINTEXT', ...login } };
+  connected = new BarnabasClient({ bootstrap: addresses, route: 'bootstrap', requestTimeoutMs, ...security });
+};
+
+const createTopic: Operation = async ({ topic, partitions, replicationFactor }) => {
+  await client()
+    .admin()
+    .createTopics([{ name: topic, partitions, replicationFactor }]);
+};
+
+const produce: Operation = async ({ topic, first, count, keys, padding, intervalMs }, stopped) => {
+  const producer = client().producer();
+  const failures: unknown[] = [];
+  for (let n = first; n < first + count && !stopped.aborted && failures.length === 0; n++) {
+    if (!producer.writable) await producer.drained();
+    producer
+      .send({ topic, key: `k${n % keys}`, value: `${n}${' '.repeat(padding)}` })
+      .catch((error) => failures.push(error));
+    if (intervalMs > 0) await sleep(intervalMs);
+  }
+  await producer.flush();
+  await producer.close();
+  if (failures.length > 0) throw failures[0];
+};
+
+/** Runs `work` until the command is stopped, and then commits and leaves. */
+async function withConsumer(consumer: Consumer, stopped: AbortSignal, work: () => Promise<void>): Promise<void> {
+  stopped.addEventListener('abort', () => consumer.wakeup());
+  try {
+    await work();
+  } finally {
+    await consumer.close();
+  }
+}
+
+const consume: Operation = ({ id, topic, group, delayMs }, stopped) => {
+  const consumer = client().consumer({ ...FROM_EARLIEST, ...(group === undefined ? {} : { groupId: group }) });
+  const report = (event: string) => (partitions: readonly TopicPartition[]) =>
+    emit(id, event, { partitions: partitions.map(({ partition }) => partition) });
+  return withConsumer(consumer, stopped, async () => {
+    if (group === undefined) {
+      await consumer.assign((await consumer.partitionsFor(topic)).map((_, partition) => ({ topic, partition })));
+    } else {
+      consumer.subscribe([topic], {
+        onAssigned: report('assigned'),
+        onRevoked: report('revoked'),
+        onLost: report('lost'),
+      });
+    }
+    for await (const record of consumer) {
+      if (delayMs > 0) await sleep(delayMs);
+      emit(id, 'record', { partition: record.partition, offset: record.offset, n: numberOf(record) });
+    }
+  });
+};
+
+const work: Operation = async (command, stopped) => {
+  const { id, topic, group = topic, concurrency, delayMs, lockMs, deliveryLimit, failOn, rejectOn } = command;
+  const queue = client().queue(topic, {
+    groupId: group,
+    recordLockDurationMs: lockMs,
+    deliveryCountLimit: deliveryLimit,
+    retryBackoffMs: 50,
+  });
+  const worker = queue.process(
+    async (record) => {
+      const n = numberOf(record);
+      emit(id, 'job', { n, deliveryCount: record.deliveryCount });
+      if (delayMs > 0) await sleep(delayMs);
+      if (n === failOn) throw new Error(`job ${n} fails`);
+      if (n === rejectOn) throw new RejectRecord(`job ${n} is rejected`);
+    },
+    { concurrency },
+  );
+  await Promise.race([worker.done, once(stopped, 'abort')]).finally(() => queue.close());
+};
+
+const transform: Operation = async ({ id, topic, to, group = topic }, stopped) => {
+  const producer = client().producer({ transactionalId: `${group}-${process.pid}-${id}` });
+  const consumer = client().consumer({ ...FROM_EARLIEST, groupId: group, enableAutoCommit: false });
+  consumer.subscribe([topic]);
+  await withConsumer(consumer, stopped, async () => {
+    for await (const batch of consumer.batches()) {
+      await producer
+        .transaction(async (transaction) => {
+          await transaction.sendOffsets(consumer);
+          for (const { key, value } of batch) void transaction.send({ topic: to, key, value });
+        })
+        .catch((error: unknown) => {
+          // The transaction is aborted, and the consumer is back at its last commit.
+          if (!(error instanceof BarnabasError) || !(error.retriable || error.action === 'rejoin')) throw error;
+          console.error(`transform ${id} repeats a batch: ${error.message}`);
+        });
+    }
+  });
+  await producer.close();
+};
+
+const stop: Operation = async ({ target }) => {
+  running.get(target)?.stop.abort();
+  await running.get(target)?.ended;
+};
+
+const lag: Operation = async ({ id, group = '' }) => {
+  const [found] = await client().admin().groupLag([group]);
+  emit(id, 'lag', { total: found?.partitions.reduce((sum, partition) => sum + (partition.lag ?? 0), 0) });
+};
+
+const OPERATIONS = { connect, createTopic, produce, consume, work, transform, stop, lag };
+
+async function execute(command: Command, stopped: AbortSignal): Promise<void> {
+  try {
+    await OPERATIONS[command.op](command, stopped);
+    emit(command.id, 'done');
+  } catch (error) {
+    const code = error instanceof BarnabasError ? error.errorName : 'UNKNOWN';
+    emit(command.id, 'failed', { code, message: String(error) });
+  }
+}
+
+async function main(): Promise<void> {
+  const lines = createInterface({ input: process.stdin });
+  process.once('SIGTERM', () => lines.close());
+  for await (const line of lines) {
+    const command = JSON.parse(line) as Command;
+    const controller = new AbortController();
+    running.set(command.id, { stop: controller, ended: execute(command, controller.signal) });
+  }
+  for (const one of running.values()) one.stop.abort();
+  await Promise.all([...running.values()].map(({ ended }) => ended));
+  await connected?.close();
+  process.stdin.destroy();
+}
+
+void main();
