@@ -46,6 +46,7 @@ export const suites = {
     schemas: ["the schema registry with Confluent's serializers", program('compatibility/schemas/main')],
     sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],
     'streams:oracle': ['streams results compared with Kafka Streams', program('compatibility/streams/main')],
+    proxies: ['the configurations of docs/proxies.md against real proxies', program('compatibility/proxies/main')],
     kerberos: ['authentication with tickets from MIT Kerberos', ['scripts/kerberos.mjs']],
     upgrade: ['a rolling upgrade from an earlier release', program('compatibility/upgrade/main')],
   },
