@@ -31,7 +31,7 @@ export const describeConfigs: Action<DescribeFlags> = async (context, _args, fla
   else if (entries.length === 0)
     context.note(`${resource.type} ${resource.name} has nothing but defaults: see them with --all`);
   else {
-    context.output.table(['key', 'value', 'source', ''], entryRows(entries));
+    context.output.table(['key', 'value', 'source', ''], entryRows(context, entries));
   }
   return undefined;
 };
@@ -45,7 +45,8 @@ interface Shown {
 const shownOf = (entries: readonly ConfigEntry[], { all, keys }: Shown): readonly ConfigEntry[] =>
   entries.filter(({ source }) => all || keys.length > 0 || source !== 'DEFAULT_CONFIG');
 
-function entryRows(entries: readonly ConfigEntry[]): string[][] {
+/** Units are added only on a terminal, because programs parse these rows. */
+function entryRows({ terminal }: CommandContext, entries: readonly ConfigEntry[]): string[][] {
   return [...entries]
     .sort((left, right) => (left.key < right.key ? -1 : 1))
     .map(({ key, value, sensitive, source, readOnly }) => [
@@ -55,7 +56,9 @@ function entryRows(entries: readonly ConfigEntry[]): string[][] {
         .toLowerCase()
         .replaceAll('_', ' ')
         .replace(/ config$/, ''),
-      [sensitive ? undefined : humanValue(key, value), readOnly ? 'read only' : undefined].filter(Boolean).join(', '),
+      [sensitive || !terminal.stdoutIsTerminal ? undefined : humanValue(key, value), readOnly ? 'read only' : undefined]
+        .filter(Boolean)
+        .join(', '),
     ]);
 }
 
@@ -92,7 +95,7 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
   else if (found.length === 0) context.note(`${type} have nothing but defaults: see them with --all`);
   else {
     const rows = found.flatMap(({ resource: { name }, entries }) =>
-      entryRows(entries).map((row) => [name === '' ? '<default>' : name, ...row]),
+      entryRows(context, entries).map((row) => [name === '' ? '<default>' : name, ...row]),
     );
     context.output.table([type === 'topics' ? 'topic' : 'broker', 'key', 'value', 'source', ''], rows);
   }
@@ -151,13 +154,22 @@ async function describeQuotas(
   });
   if (context.json) context.output.json(quotas);
   else if (quotas.length === 0) context.note('there are no such quotas');
-  else context.output.table(['user', 'client id', 'address', 'quota', 'value'], quotas.flatMap(quotaRows));
+  else
+    context.output.table(
+      ['user', 'client id', 'address', 'quota', 'value', ''],
+      quotas.flatMap((one) => quotaRows(context, one)),
+    );
   return undefined;
 }
 
-function quotaRows({ entity: { user, clientId, ip }, quotas }: ClientQuota): string[][] {
+function quotaRows({ terminal }: CommandContext, { entity: { user, clientId, ip }, quotas }: ClientQuota): string[][] {
   const names = [user, clientId, ip].map((name) => (name === undefined ? '' : (name ?? '<default>')));
-  return Object.entries(quotas).map(([key, value]) => [...names, key, String(value)]);
+  return Object.entries(quotas).map(([key, value]) => [
+    ...names,
+    key,
+    String(value),
+    (terminal.stdoutIsTerminal && humanValue(key, String(value))) || '',
+  ]);
 }
 
 interface AlterFlags extends EntityFlags {

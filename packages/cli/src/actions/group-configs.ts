@@ -49,7 +49,7 @@ export async function describeGroup(
       key,
       value,
       isSet ? 'group' : 'consumers or default',
-      humanValue(key, value) ?? '',
+      (context.terminal.stdoutIsTerminal && humanValue(key, value)) || '',
     ]);
     context.output.table(['key', 'value', 'source', ''], rows);
   }

@@ -117,7 +117,7 @@ test('configs: lists that are given in several options add up', async () => {
   const keys = async () => (await done('configs', 'describe', '--topic', 'lists')).match(/^[a-z.]+/gm) ?? [];
   expect((await keys()).sort()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
   const ofAll = async (type: string) => done('configs', 'describe', '--entity-type', type);
-  expect(await ofAll('topics')).toMatch(/^lists +retention\.ms +70000 +dynamic topic +1m10s$/m);
+  expect(await ofAll('topics')).toMatch(/^lists +retention\.ms +70000 +dynamic topic$/m);
   expect(await ofAll('topics')).not.toMatch(/^visits/m);
   expect(await ofAll('brokers')).toMatch(/^ +1 +listeners /m);
   expect((await barnabas('configs', 'alter', '--entity-type', 'topics', '--set', 'retention.ms=1')).code).toBe(2);

@@ -403,7 +403,7 @@ test('configs of a share group count before what its consumers ask for', async (
     /^KEY +VALUE +SOURCE\nshare\.delivery\.count\.limit +3 +group\nbarnabas\.share\.retry\.backoff\.ms +0 +group\n$/,
   );
   expect((await configs('describe', '--key', 'share.record.lock.duration.ms')).out).toMatch(
-    /^share\.record\.lock\.duration\.ms +7000 +consumers or default +7s$/m,
+    /^share\.record\.lock\.duration\.ms +7000 +consumers or default$/m,
   );
   for (const wrong of ['share.auto.offset.reset=middle', 'share.delivery.count.limit=0', 'retention.ms=1']) {
     expect((await configs('alter', '--set', wrong)).code).toBe(2);
