@@ -1,16 +1,17 @@
 /**
- * OAUTHBEARER in gRPC's terms: `authorization: Bearer JWT`. A token is checked as Kafka's broker checks it (KIP-768):
- * signed by a key of the JWKS, issued by and for whom it should be, in its time, with a principal.
+ * SASL/OAUTHBEARER, in gRPC `authorization: Bearer JWT`. A token is validated as by Kafka's broker (KIP-768): signature,
+ * issuer, audience, validity period, scopes and principal.
  *
- * Keys come from a file or an address; they are read again when a token names one that is not known, or names none and
- * is signed by none that is known, at most once in REFRESH_MS, and when they are older than `jwksRefreshMs`.
+ * The JWK set is read from a file or a URL. It is read again when it is older than `jwksRefreshMs`, and at most once per
+ * REFRESH_MS when a token is signed by an unknown key.
  */
-import { verify } from 'node:crypto';
 import { readTextFile } from '@barnabas/common/text';
-import type { Identity } from '@barnabas/rpc';
 import { BarnabasError } from '@barnabas/protocol';
 import { notAuthenticated } from '@barnabas/rpc';
-import { ALGORITHMS, JwkSet } from './jwks.js';
+import type { Identity } from '@barnabas/rpc';
+import { JwkSet } from './jwks.js';
+import { parseJwt } from './jwt.js';
+import type { Claims, Jwt } from './jwt.js';
 
 export interface OauthBearerOptions {
   /** `file:///…`, `https://…`, or a path. */
@@ -34,6 +35,7 @@ export interface OauthBearerOptions {
 /** Kafka's sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms. */
 const REFRESH_MS = 10_000;
 const FETCH_TIMEOUT_MS = 10_000;
+const DEFAULT_SKEW_SECONDS = 30;
 
 export class OauthBearerMechanism {
   readonly scheme = 'bearer';
@@ -46,52 +48,42 @@ export class OauthBearerMechanism {
   constructor(private readonly options: OauthBearerOptions) {}
 
   async authenticate(token: string): Promise<Identity> {
-    const [head = '', body = '', signature = '', ...rest] = token.split('.');
-    const header = decode(head);
-    const { alg, kid, crit } = header;
-    // `crit` names extensions that a token is not to be taken without (RFC 7515, section 4.1.11). None is known here.
-    const isUnderstood = typeof alg === 'string' && ALGORITHMS.has(alg) && crit === undefined;
-    if (!isUnderstood || rest.length > 0 || signature === '') throw notAuthenticated();
-    const id = typeof kid === 'string' && kid !== '' ? kid : undefined;
-    const signed = Buffer.from(`${head}.${body}`);
-    const isSigned = (): boolean =>
-      this.#keys
-        ?.candidates(alg, id)
-        .some(([key, { keyType: _, curve: __, hash, ...options }]) =>
-          verify(hash, signed, { key, ...options }, Buffer.from(signature, 'base64url')),
-        ) === true;
+    const jwt = await parseJwt(token);
     await this.#refresh(
       this.#keys === undefined ? REFRESH_MS : (this.options.jwksRefreshMs ?? 3_600_000),
       this.#keys === undefined,
     );
     if (this.#keys === undefined) throw notReadable(this.#problem);
-    if (!isSigned()) {
-      if (id !== undefined && this.#keys.has(id)) throw notAuthenticated();
+    let claims = await this.#verify(jwt);
+    if (claims === undefined && (jwt.keyId === undefined || !this.#keys.has(jwt.keyId))) {
       await this.#refresh(REFRESH_MS, true);
-      if (!isSigned()) throw notAuthenticated();
+      claims = await this.#verify(jwt);
     }
-    return this.#identityOf(decode(body));
+    if (claims === undefined) throw notAuthenticated();
+    return this.#identityOf(claims);
   }
 
-  #identityOf(claims: Readonly<Record<string, unknown>>): Identity {
-    const { expectedAudience = [], expectedIssuer, requiredScopes = [], clockSkewSeconds = 30 } = this.options;
+  #verify(jwt: Jwt): Promise<Claims | undefined> {
+    const { expectedIssuer: issuer, clockSkewSeconds = DEFAULT_SKEW_SECONDS } = this.options;
+    return jwt.verifiedBy(this.#keys?.candidates(jwt.algorithm, jwt.keyId) ?? [], {
+      ...(issuer !== undefined && { issuer }),
+      currentDate: new Date(this.#now()),
+      clockTolerance: clockSkewSeconds,
+    });
+  }
+
+  #identityOf(claims: Claims): Identity {
+    const { expectedAudience = [], requiredScopes = [], clockSkewSeconds = DEFAULT_SKEW_SECONDS } = this.options;
     const { principalClaim = 'sub', scopeClaim = 'scope' } = this.options;
-    const { exp, nbf, iss } = claims;
-    const name = claims[principalClaim];
-    const skewMs = clockSkewSeconds * 1000;
-    const endsAtMs = typeof exp === 'number' ? exp * 1000 : -skewMs;
-    const endsAt = endsAtMs + skewMs;
-    const isInTime = this.#now() < endsAt && (typeof nbf !== 'number' || this.#now() >= nbf * 1000 - skewMs);
-    const { aud } = claims;
-    const audience = typeof aud === 'string' ? [aud, ...texts(aud)] : texts(aud);
-    const scopes = texts(claims[scopeClaim]);
-    const isMeant = expectedAudience.length === 0 || expectedAudience.some((one) => audience.includes(one));
-    const isIssued = expectedIssuer === undefined || iss === expectedIssuer;
-    const mayCome = requiredScopes.every((scope) => scopes.includes(scope));
-    if (!isInTime || !isMeant || !isIssued || !mayCome || typeof name !== 'string' || name === '') {
-      throw notAuthenticated();
-    }
-    return { principal: `User:${name}`, endsAtMs, isValid: () => this.#now() < endsAt };
+    const { aud, exp, [principalClaim]: name } = claims;
+    // Some providers separate several audiences with spaces, which jose does not accept.
+    const audiences = typeof aud === 'string' ? [aud, ...texts(aud)] : texts(aud);
+    const hasAudience = expectedAudience.length === 0 || expectedAudience.some((one) => audiences.includes(one));
+    const hasScopes = requiredScopes.every((scope) => texts(claims[scopeClaim]).includes(scope));
+    const endsAtMs = Number(exp) * 1000;
+    const isValid = () => this.#now() < endsAtMs + clockSkewSeconds * 1000;
+    if (!hasAudience || !hasScopes || !isValid() || typeof name !== 'string' || name === '') throw notAuthenticated();
+    return { principal: `User:${name}`, endsAtMs, isValid };
   }
 
   /** Reads the keys again if they are older than this; `joins`: waits too if they are being read for others. */
@@ -123,16 +115,6 @@ async function load(url: string): Promise<string> {
   const response = await fetch(url, { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) });
   if (!response.ok) throw new Error(`${url} answers ${response.status}`);
   return await response.text();
-}
-
-function decode(part: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString('utf8'));
-    if (typeof value === 'object' && value !== null) return value as Readonly<Record<string, unknown>>;
-  } catch {
-    // No JSON.
-  }
-  throw notAuthenticated();
 }
 
 /** One text with spaces between, or a list. */
