@@ -5,9 +5,10 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { connect } from 'amqplib';
+import type { ChannelModel } from 'amqplib';
 import { reservePorts } from '../../support/ports.js';
 import { ServerProcess, sleep } from '../kafka/processes.js';
-import { AmqpConnection } from './amqp.js';
 import { PREFETCH } from './subject.js';
 import type { QueueUse, Subject } from './subject.js';
 
@@ -65,23 +66,38 @@ export class RabbitMq implements Subject {
   }
 
   async use(queue: string): Promise<QueueUse> {
-    const sender = await AmqpConnection.open(this.port);
-    await sender.declareQuorumQueue(queue);
-    await sender.confirm();
-    const consumers: AmqpConnection[] = [];
+    const connections = [await this.#connect()] as [ChannelModel, ...ChannelModel[]];
+    const sender = await connections[0].createConfirmChannel();
+    await sender.assertQueue(queue, { durable: true, arguments: { 'x-queue-type': 'quorum' } });
+    let isClosing = false;
     return {
-      send: (body) => sender.publish(queue, body),
+      send: (body) =>
+        new Promise((resolve, reject) => {
+          sender.sendToQueue(queue, body, { persistent: true }, (error: Error | null) =>
+            error ? reject(error) : resolve(),
+          );
+        }),
       consume: async (onMessage) => {
-        const consumer = await AmqpConnection.open(this.port);
-        consumers.push(consumer);
-        await consumer.consume(queue, PREFETCH, onMessage);
+        const connection = await this.#connect();
+        connections.push(connection);
+        const channel = await connection.createChannel();
+        await channel.prefetch(PREFETCH);
+        await channel.consume(queue, (message) => {
+          if (message === null || isClosing) return;
+          onMessage(message.content);
+          channel.ack(message);
+        });
       },
       close: async () => {
-        for (const consumer of consumers) consumer.close();
+        isClosing = true;
         await sender.deleteQueue(queue);
-        sender.close();
+        await Promise.all(connections.map((connection) => connection.close()));
       },
     };
+  }
+
+  #connect(): Promise<ChannelModel> {
+    return connect({ hostname: '127.0.0.1', port: this.port, heartbeat: 0 }, { noDelay: true });
   }
 
   async stop(): Promise<void> {
@@ -92,7 +108,7 @@ export class RabbitMq implements Subject {
     const deadlineMs = performance.now() + START_MS;
     for (;;) {
       try {
-        (await AmqpConnection.open(this.port)).close();
+        await (await this.#connect()).close();
         return;
       } catch (error) {
         const hasEnded = this.processes.some((process) => process.hasEnded);
