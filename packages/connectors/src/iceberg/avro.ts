@@ -1,9 +1,11 @@
 /**
- * Avro's object container files, as Iceberg's manifests are. Records are read and written by the schema in the file.
- * Its `long` is a bigint here, and its `int` a number. Does no I/O.
+ * Avro object container files, as Iceberg's manifests are. avsc encodes and decodes all values; a `long` is read as a
+ * bigint. The few lines of framing stay here because avsc's file encoder is a stream and cannot write Iceberg's metadata
+ * into the header. Does no I/O.
  */
 import { randomBytes } from 'node:crypto';
-import { inflateRawSync, deflateRawSync } from 'node:zlib';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type * as Avsc from 'avsc';
 import { decompress } from '@barnabas/protocol';
 
 export interface AvroField {
@@ -39,65 +41,96 @@ type AvroObject =
 type Row = Readonly<Record<string, unknown>>;
 
 const MAGIC = Buffer.from('Obj\x01', 'latin1');
-const METADATA: AvroType = { type: 'map', values: 'bytes' };
+const SYNC = { type: 'fixed', name: 'Sync', size: 16 } as const;
+const HEADER: AvroType = {
+  type: 'record',
+  name: 'Header',
+  fields: [
+    { name: 'meta', type: { type: 'map', values: 'bytes' } },
+    { name: 'sync', type: SYNC },
+  ],
+};
+const BLOCK: AvroType = {
+  type: 'record',
+  name: 'Block',
+  fields: [
+    { name: 'count', type: 'long' },
+    { name: 'data', type: 'bytes' },
+    { name: 'sync', type: SYNC },
+  ],
+};
 
-/** `metadata` is what the file says of itself besides the schema. */
+/** avsc generates code for each type, and a table has few schemas. */
+const types = new Map<string, Avsc.Type>();
+const MAX_TYPES = 64;
+
+function typeOf(schema: AvroType): Avsc.Type {
+  const text = JSON.stringify(schema);
+  const known = types.get(text);
+  if (known !== undefined) return known;
+  const avsc = require('avsc') as typeof Avsc;
+  // avsc's own long loses digits above 2^53, and snapshot IDs are larger.
+  const long = avsc.types.LongType.__with({
+    fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
+    toBuffer(value: bigint | number) {
+      const bytes = Buffer.alloc(8);
+      bytes.writeBigInt64LE(BigInt(value));
+      return bytes;
+    },
+    fromJSON: BigInt,
+    toJSON: Number,
+    isValid: (value: unknown) => typeof value === 'bigint' || Number.isSafeInteger(value),
+    compare: (one: bigint, other: bigint) => Number(one > other) - Number(one < other),
+  });
+  const typeHook = (one: unknown) =>
+    one === 'long' || (one as { type?: unknown } | null)?.type === 'long' ? long : undefined;
+  const type = avsc.Type.forSchema(JSON.parse(text) as Avsc.Schema, { typeHook });
+  if (types.size >= MAX_TYPES) types.clear();
+  types.set(text, type);
+  return type;
+}
+
+/** The header gets the schema as it is given, with Iceberg's field IDs, and `metadata`. Throws if a row does not fit. */
 export function writeAvro(schema: AvroType, rows: readonly Row[], metadata: Readonly<Record<string, string>>): Buffer {
-  const sync = randomBytes(16);
-  const header = { ...metadata, 'avro.schema': JSON.stringify(schema), 'avro.codec': 'deflate' };
-  const out = new Output();
-  out.raw(MAGIC);
-  out.write(METADATA, Object.fromEntries(Object.entries(header).map(([name, text]) => [name, Buffer.from(text)])));
-  out.raw(sync);
-  if (rows.length > 0) {
-    const block = new Output();
-    const type = resolved(schema);
-    for (const row of rows) block.write(type, row);
-    out.long(BigInt(rows.length));
-    out.write('bytes', deflateRawSync(block.bytes()));
-    out.raw(sync);
-  }
-  return out.bytes();
+  const sync = randomBytes(SYNC.size);
+  const texts = Object.entries({ ...metadata, 'avro.schema': JSON.stringify(schema), 'avro.codec': 'deflate' });
+  const meta = Object.fromEntries(texts.map(([name, text]) => [name, Buffer.from(text)]));
+  const type = typeOf(schema);
+  const data = deflateRawSync(Buffer.concat(rows.map((row) => type.toBuffer(row))));
+  const blocks = rows.length === 0 ? [] : [typeOf(BLOCK).toBuffer({ count: rows.length, data, sync })];
+  return Buffer.concat([MAGIC, typeOf(HEADER).toBuffer({ meta, sync }), ...blocks]);
 }
 
 export interface AvroFile {
   readonly schema: AvroType;
   readonly rows: readonly Row[];
-  /** What the file says of itself besides the schema. */
+  /** The header's entries, except Avro's own. */
   readonly metadata: Readonly<Record<string, string>>;
 }
 
 export function readAvro(file: Buffer): AvroFile {
-  const input = new Input(file);
-  if (!input.take(4).equals(MAGIC)) throw new Error('is no Avro file');
-  const header = input.read(METADATA) as Readonly<Record<string, Buffer>>;
-  const sync = input.take(16);
-  const schema = JSON.parse(String(header['avro.schema'])) as AvroType;
-  const type = resolved(schema);
-  const codec = String(header['avro.codec'] ?? 'null');
+  if (!file.subarray(0, MAGIC.length).equals(MAGIC)) throw new Error('is not an Avro file');
+  const input = { bytes: file, offset: MAGIC.length };
+  const { meta, sync } = next(typeOf(HEADER), input) as { meta: Readonly<Record<string, Buffer>>; sync: Buffer };
+  const schema = JSON.parse(String(meta['avro.schema'])) as AvroType;
+  const type = typeOf(schema);
   const rows: Row[] = [];
-  while (!input.isAtEnd) {
-    const count = Number(input.long());
-    const block = new Input(unpacked(codec, input.read('bytes') as Buffer));
-    for (let index = 0; index < count; index++) rows.push(block.read(type) as Row);
-    if (!input.take(16).equals(sync)) throw new Error('is a damaged Avro file');
+  while (input.offset < file.length) {
+    const block = next(typeOf(BLOCK), input) as { count: bigint; data: Buffer; sync: Buffer };
+    if (!block.sync.equals(sync)) throw new Error('is a damaged Avro file');
+    const records = { bytes: unpacked(String(meta['avro.codec'] ?? 'null'), block.data), offset: 0 };
+    for (let left = block.count; left > 0n; left--) rows.push(next(type, records) as Row);
   }
-  const metadata = Object.entries(header).filter(([name]) => !name.startsWith('avro.'));
+  const metadata = Object.entries(meta).filter(([name]) => !name.startsWith('avro.'));
   return { schema, rows, metadata: Object.fromEntries(metadata.map(([name, text]) => [name, String(text)])) };
 }
 
-/** A type that has a name is described once, and then named. Here each place has its description. */
-function resolved(type: AvroType, named = new Map<string, AvroType>()): AvroType {
-  if (typeof type === 'string') return named.get(type) ?? type;
-  if (Array.isArray(type)) return (type as readonly AvroType[]).map((one) => resolved(one, named));
-  const object = type as AvroObject;
-  let whole: AvroType = object;
-  if ('fields' in object) {
-    whole = { ...object, fields: object.fields.map((field) => ({ ...field, type: resolved(field.type, named) })) };
-  } else if ('items' in object) whole = { ...object, items: resolved(object.items, named) };
-  else if ('values' in object) whole = { ...object, values: resolved(object.values, named) };
-  if ('name' in object) named.set(object.name, whole);
-  return whole;
+/** Decodes one value and advances the offset. */
+function next(type: Avsc.Type, input: { readonly bytes: Buffer; offset: number }): unknown {
+  const { value, offset } = type.decode(input.bytes, input.offset) as { value: unknown; offset: number };
+  if (offset < 0) throw new Error('is a damaged Avro file');
+  input.offset = offset;
+  return value;
 }
 
 function unpacked(codec: string, block: Buffer): Buffer {
@@ -113,155 +146,5 @@ function unpacked(codec: string, block: Buffer): Buffer {
       return decompress('zstd', block);
     default:
       throw new Error(`is compressed with ${codec}, which is not supported`);
-  }
-}
-
-class Output {
-  readonly #parts: Buffer[] = [];
-
-  bytes(): Buffer {
-    return Buffer.concat(this.#parts);
-  }
-
-  raw(bytes: Uint8Array): void {
-    this.#parts.push(Buffer.from(bytes));
-  }
-
-  long(value: bigint): void {
-    const bytes: number[] = [];
-    let rest = BigInt.asUintN(64, (value << 1n) ^ (value >> 63n));
-    for (; rest > 127n; rest >>= 7n) bytes.push(Number(rest & 127n) | 128);
-    bytes.push(Number(rest));
-    this.#parts.push(Buffer.from(bytes));
-  }
-
-  write(type: AvroType, value: unknown): void {
-    if (Array.isArray(type)) {
-      const union = type as readonly AvroType[];
-      const isNull = value === null || value === undefined;
-      const branch = union.findIndex((one) => (one === 'null') === isNull);
-      this.long(BigInt(branch));
-      this.write(union[branch] ?? 'null', value);
-      return;
-    }
-    const object: AvroObject = typeof type === 'string' ? { type } : (type as AvroObject);
-    if ('fields' in object) {
-      for (const field of object.fields) this.write(field.type, (value as Row)[field.name]);
-    } else if ('items' in object) {
-      this.#block(value as readonly unknown[], (item) => this.write(object.items, item));
-    } else if ('values' in object) {
-      this.#block(Object.entries(value as Row), ([name, member]) => {
-        this.write('string', name);
-        this.write(object.values, member);
-      });
-    } else this.#primitive(object.type, value);
-  }
-
-  #block<Item>(items: readonly Item[], each: (item: Item) => void): void {
-    if (items.length > 0) {
-      this.long(BigInt(items.length));
-      items.forEach(each);
-    }
-    this.long(0n);
-  }
-
-  #primitive(type: string, value: unknown): void {
-    const fixed = Buffer.alloc(8);
-    switch (type) {
-      case 'null':
-        return;
-      case 'boolean':
-        return this.raw(Buffer.from([value === true ? 1 : 0]));
-      case 'int':
-      case 'long':
-        return this.long(BigInt(value as number | bigint));
-      case 'float':
-        fixed.writeFloatLE(value as number);
-        return this.raw(fixed.subarray(0, 4));
-      case 'double':
-        fixed.writeDoubleLE(value as number);
-        return this.raw(fixed);
-      case 'fixed':
-        return this.raw(value as Uint8Array);
-      default: {
-        const bytes = typeof value === 'string' ? Buffer.from(value) : (value as Uint8Array);
-        this.long(BigInt(bytes.length));
-        this.raw(bytes);
-      }
-    }
-  }
-}
-
-class Input {
-  #at = 0;
-
-  constructor(private readonly buffer: Buffer) {}
-
-  get isAtEnd(): boolean {
-    return this.#at >= this.buffer.length;
-  }
-
-  take(length: number): Buffer {
-    if (length < 0 || this.#at + length > this.buffer.length) throw new Error('is a damaged Avro file');
-    this.#at += length;
-    return this.buffer.subarray(this.#at - length, this.#at);
-  }
-
-  long(): bigint {
-    let value = 0n;
-    for (let shift = 0n; ; shift += 7n) {
-      const byte = this.take(1)[0] ?? 0;
-      value |= BigInt(byte & 127) << shift;
-      if (byte < 128) return BigInt.asIntN(64, (value >> 1n) ^ -(value & 1n));
-    }
-  }
-
-  read(type: AvroType): unknown {
-    if (Array.isArray(type)) return this.read((type as readonly AvroType[])[Number(this.long())] ?? 'null');
-    const object: AvroObject = typeof type === 'string' ? { type } : (type as AvroObject);
-    if ('fields' in object)
-      return Object.fromEntries(object.fields.map((field) => [field.name, this.read(field.type)]));
-    if ('items' in object) return this.#blocks(() => this.read(object.items));
-    if ('values' in object) {
-      return Object.fromEntries(this.#blocks(() => [String(this.read('string')), this.read(object.values)]));
-    }
-    return 'size' in object ? this.take(object.size) : this.#primitive(object.type);
-  }
-
-  #blocks<Item>(item: () => Item): Item[] {
-    const items: Item[] = [];
-    for (;;) {
-      let count = this.long();
-      if (count === 0n) return items;
-      if (count < 0n) {
-        // The block's size follows, for readers that skip it.
-        this.long();
-        count = -count;
-      }
-      for (; count > 0n; count--) items.push(item());
-    }
-  }
-
-  #primitive(type: string): unknown {
-    switch (type) {
-      case 'null':
-        return null;
-      case 'boolean':
-        return this.take(1)[0] === 1;
-      case 'int':
-        return Number(this.long());
-      case 'long':
-        return this.long();
-      case 'float':
-        return this.take(4).readFloatLE();
-      case 'double':
-        return this.take(8).readDoubleLE();
-      case 'bytes':
-        return this.take(Number(this.long()));
-      case 'string':
-        return this.take(Number(this.long())).toString('utf8');
-      default:
-        throw new Error(`has the type ${type}, which its schema does not describe`);
-    }
   }
 }

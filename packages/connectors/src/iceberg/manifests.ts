@@ -171,6 +171,7 @@ function avroType(type: string, id: number): AvroType {
 
 function avroValue({ type, value }: PartitionValue = { type: '', value: null }): unknown {
   if (value === null) return null;
+  if (value instanceof Uint8Array) return Buffer.from(value);
   if (type === 'uuid') return Buffer.from(String(value).replaceAll('-', ''), 'hex');
   const decimal = decimalOf(type);
   return decimal === undefined ? value : bigEndian(value as bigint, decimalBytes(decimal.precision));

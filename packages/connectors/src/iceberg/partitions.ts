@@ -84,7 +84,8 @@ function period(transform: string, type: string, value: unknown): number {
 function truncated(value: unknown, width: number): unknown {
   if (typeof value === 'string') return [...value].slice(0, width).join('');
   if (value instanceof Uint8Array) return value.subarray(0, width);
-  if (typeof value === 'number') return value - (((value % width) + width) % width);
+  // Wraps around at the smallest int, as in Iceberg's Java library.
+  if (typeof value === 'number') return (value - (((value % width) + width) % width)) | 0;
   const whole = value as bigint;
   const by = BigInt(width);
   return whole - (((whole % by) + by) % by);
