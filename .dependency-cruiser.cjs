@@ -137,7 +137,7 @@ const edges = {
     'packages/streams',
   ],
   'packages/connect': ['packages/client', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/schemas'],
-  'packages/connectors': ['packages/connect', 'packages/protocol', 'packages/s3'],
+  'packages/connectors': ['packages/connect', 'packages/common', 'packages/protocol', 'packages/s3'],
   'packages/operator/src/core': ['packages/state/src/core'],
   'packages/operator': ['packages/state', 'packages/common', 'packages/protocol', 'packages/rpc', 'packages/auth'],
 };

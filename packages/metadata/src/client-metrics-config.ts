@@ -3,6 +3,7 @@
  * `client-metrics` (KIP-714), and what they come to for one client. Pure.
  */
 import { custom, defineConfig, integer, key, list, string } from '@barnabas/common/config';
+import { linearRegExp } from '@barnabas/common/regex';
 import type { ConfigsImage } from './image.js';
 
 /** What a subscription may choose clients by. */
@@ -85,7 +86,7 @@ export function isWanted({ metrics }: Wanted, name: string): boolean {
 
 function matches(text: string, client: ClientTraits): boolean {
   const { trait, pattern } = partsOf(text);
-  return new RegExp(`^(?:${pattern})$`).test(client[trait]);
+  return linearRegExp(`^(?:${pattern})$`).test(client[trait]);
 }
 
 function partsOf(text: string): { readonly trait: Trait; readonly pattern: string } {

@@ -24,6 +24,9 @@ test.each([
   ['^(^x|y$)+$', ['x', 'xy', 'y'], ['yx', 'xx', '']],
   ['a^b|a$b', [], ['ab', 'a^b', 'a']],
   ['^$', [''], ['a']],
+  ['(?i)orders\\b.*', ['ORDERS-eu'], ['orders1']],
+  ['[[:alpha:]]+\\Q.v1\\E', ['eu.v1'], ['eu-v1']],
+  ['[a-z]{1,249}\\.[\\w-]{1,249}', ['a.b-1'], ['a.']],
 ])('%s', (pattern, matching, others) => {
   for (const name of matching) expect([name, matches(pattern, name)]).toEqual([name, true]);
   for (const name of others) expect([name, matches(pattern, name)]).toEqual([name, false]);
@@ -31,24 +34,21 @@ test.each([
 
 test.each([
   ['', 'empty'],
-  ['(', 'not closed'],
-  ['a)', 'position 1'],
-  ['[a', 'not closed'],
-  ['*a', 'position 0'],
-  ['a**', 'position 2'],
-  ['(?=a)', 'not supported'],
-  ['(a)\\1', 'not supported'],
-  ['\\bword', 'not supported'],
-  ['a{3,2}', 'ends before it begins'],
-  ['a{9999}', 'repeats more'],
-  ['[z-a]', 'ends before it begins'],
-  ['^*', 'position 1'],
-  ['a{', 'position 1'],
-  ['a\\', 'not supported'],
-  ['('.repeat(200), 'nested deeper'],
+  ['(', 'missing closing )'],
+  ['a)', 'unexpected )'],
+  ['[a', 'missing closing ]'],
+  ['*a', 'missing argument'],
+  ['a**', 'invalid nested repetition'],
+  ['(?=a)', 'unsupported Perl syntax'],
+  ['(a)\\1', 'invalid escape'],
+  ['a{3,2}', 'invalid repeat count'],
+  ['a{9999}', 'invalid repeat count'],
+  ['[z-a]', 'invalid character class range'],
+  ['a\\', 'trailing backslash'],
   ['x'.repeat(1_001), 'more than 1000 characters'],
-  ['((a{100}){100}){100}', 'states'],
+  ['((a{100}){100}){100}', 'too many counted repetitions'],
   ['(a|b)*a(a|b){40}', 'too many ways'],
+  ['.*[a-e].{200}x|(?:.?){500}[a-e].{20}', 'too many ways'],
 ])('refuses %s', (pattern, why) => {
   const make = () => new TopicPattern(pattern);
   expect(make).toThrow(BarnabasError);

@@ -58,7 +58,7 @@ function problemOf(patterns: readonly string[]): string | undefined {
   }
 }
 
-const wholeName = (patterns: readonly string[]): RegExp => wholePattern(patterns.join('|'));
+const wholeName = (patterns: readonly string[]) => wholePattern(patterns.join('|'));
 
 /** Topic `name`, as the configuration wants it. */
 export function topicToCreate(name: string, config: ConnectorConfig): CreatedTopic {

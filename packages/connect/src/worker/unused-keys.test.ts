@@ -5,14 +5,20 @@ import { unusedKeys } from './validation.js';
 test('reports only the keys that nothing reads', () => {
   const connector = { type: 'sink', config: [key('url', 'string', '', 'high', '')], dynamicKeys: /^table\./ } as const;
   const config = {
-    ...{ name: 'a', 'connector.class': 'A', topics: 't', 'tasks.max': '1', url: 'u', 'table.x': 'y' },
-    ...{
-      transforms: 'r',
-      'transforms.r.type': 'org.apache.kafka.connect.transforms.RegexRouter',
-      'transforms.r.regex': 'a',
-    },
-    ...{ 'consumer.override.max.poll.records': '1', 'value.converter.schemas.enable': 'false' },
-    ...{ ulr: 'u', 'transforms.r.regexp': 'a' },
+    name: 'a',
+    'connector.class': 'A',
+    topics: 't',
+    'tasks.max': '1',
+    url: 'u',
+    'table.x': 'y',
+
+    transforms: 'r',
+    'transforms.r.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+    'transforms.r.regex': 'a',
+    'consumer.override.max.poll.records': '1',
+    'value.converter.schemas.enable': 'false',
+    ulr: 'u',
+    'transforms.r.regexp': 'a',
   };
   expect(unusedKeys(allKeys(connector, config), config)).toEqual(['ulr', 'transforms.r.regexp']);
 });

@@ -1,4 +1,6 @@
 /** Which tables a record goes to, as Iceberg's own sink decides it. */
+import { linearRegExp } from '@barnabas/common/regex';
+import type { Matcher } from '@barnabas/common/regex';
 import type { ConnectorConfig, SinkRecord } from '@barnabas/connect';
 
 export type Router = (record: SinkRecord) => readonly string[];
@@ -34,9 +36,9 @@ export function routesOf({ tables, field, isDynamic }: RouteOptions, config: Con
     table.replaceAll(TOPIC, record.topic.replaceAll('.', '_'));
   const fixedTables = tables.filter((table) => !table.includes(TOPIC));
   if (field === undefined) return { route: (record) => tables.map((table) => named(table, record)), fixedTables };
-  const patterns = tables.flatMap((table): [string, RegExp][] => {
+  const patterns = tables.flatMap((table): [string, Matcher][] => {
     const pattern = config[`iceberg.table.${table}.route-regex`];
-    return pattern === undefined ? [] : [[table, new RegExp(`^(?:${pattern})$`, 'u')]];
+    return pattern === undefined ? [] : [[table, linearRegExp(`^(?:${pattern})$`, 'u')]];
   });
   const route: Router = (record) => {
     const value = fieldOf(record.value, field);

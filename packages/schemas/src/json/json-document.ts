@@ -2,6 +2,7 @@
 import type Ajv from 'ajv';
 import type { AnySchemaObject, Options } from 'ajv';
 import type addFormats from 'ajv-formats';
+import { linearRegExp } from '@barnabas/common/regex';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { ParsedSchema, SchemaSource } from '../schema.js';
 
@@ -30,7 +31,11 @@ export const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 const isNode = (value: unknown): value is Node => typeof value === 'boolean' || isObject(value);
 
-const OPTIONS: Options = { strict: false, logger: false, validateFormats: true };
+/** Brokers match a schema's patterns against producers' data, so they must not backtrack. */
+const regExp = Object.assign((pattern: string, flags: string) => linearRegExp(pattern, flags), {
+  code: 'linearRegExp',
+});
+const OPTIONS: Options = { strict: false, logger: false, validateFormats: true, code: { regExp } };
 type Validator = Pick<Ajv, 'validateSchema' | 'errors' | 'errorsText' | 'compile' | 'addSchema'>;
 
 interface AjvModule {

@@ -206,3 +206,9 @@ test('a schema that is said to be compatible allows all that was allowed before'
   );
   expect(judged).toBeGreaterThan(runs(50, 0));
 });
+
+test('a record cannot make a pattern of its schema backtrack', () => {
+  const schema = { type: 'string', pattern: '^(a+)+$' };
+  const validate = makeValidator(schema).compile(schema);
+  expect([validate('aaa'), validate(`${'a'.repeat(200)}!`)]).toEqual([true, false]);
+});

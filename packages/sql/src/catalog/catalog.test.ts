@@ -163,7 +163,7 @@ test('a query over the catalog cannot keep the process busy', async () => {
   const many = Array.from({ length: 12 }, (_, at) => `pg_type t${at}`).join(', ');
   const slow = [
     `SELECT count(*) FROM ${many}`,
-    "SELECT repeat FROM (SELECT 'aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa' AS repeat) x WHERE repeat ~ '(a+)+$'",
+    "SELECT repeat FROM (SELECT 'aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa' AS repeat) x WHERE repeat ~ '(?=a)(a+)+$'",
     'WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n',
     'SELECT count(*) FROM generate_series(1, 1000000000)',
     `SELECT ${'('.repeat(5_000)}1${')'.repeat(5_000)}`,

@@ -1,53 +1,98 @@
 /**
- * Regular expressions, as far as they end soon. Any could keep the process busy for hours, these cannot: nothing repeats a
- * group, and few things repeat.
+ * Regular expressions for `~`, SIMILAR TO and the REGEXP_ functions. They run on re2js, in time linear in the text. Patterns
+ * with lookaround or back-references need JavaScript's backtracking engine, and are limited to simple ones on short texts.
+ * As in PostgreSQL, a dot also matches a newline.
  */
+import { compileRe2, fromJavaScriptSyntax } from '@barnabas/common/regex';
+import type { Re2 } from '@barnabas/common/regex';
 import { BarnabasError } from '@barnabas/protocol';
 
-const MOST_CHARACTERS = 10_000;
-const MOST_REPEATED = 3;
-/** Behind more than one of these, the time grows with the square of the length. */
-const SHORT = 300;
+/** The size of the compiled pattern times the length of the text: about two seconds in the worst case. */
+const MAX_STEPS = 50_000_000;
+/** Each search of a global replacement may scan the rest of the text, so their sum is limited by time. */
+const MAX_REPLACE_MS = 2_000;
+const MAX_CACHED = 16;
 
-let last: { readonly source: string; readonly flags: string; readonly compiled: RegExp } | undefined;
+const BACKTRACKING = { maxQuantifiers: 3, maxCharacters: 10_000, maxCharactersIfSeveral: 300 };
 
-function compiledPattern(text: string, source: string, flags: string): RegExp {
-  if (last?.source === source && last.flags === flags && text.length <= SHORT) return last.compiled;
-  const plain = source.replace(/\\./g, 'x').replace(/\[[^\]]*\]/g, 'x');
-  const repeated = plain.match(/[*+?{]/g)?.length ?? 0;
-  const most = repeated > 1 ? SHORT : MOST_CHARACTERS;
-  if (/\)[*+?{]/.test(plain) || repeated > MOST_REPEATED || text.length > most)
-    throw new BarnabasError('POLICY_VIOLATION', 'this regular expression takes too long: LIKE may do');
+/** PostgreSQL's names for word boundaries and for the end of the text. */
+const ESCAPES: Readonly<Record<string, string>> = { '\\y': '\\b', '\\Y': '\\B', '\\Z': '\\z' };
+
+const cache = new Map<string, Re2 | RegExp>();
+
+function compile(source: string, flags: string): Re2 | RegExp {
   try {
-    last = { source, flags, compiled: new RegExp(source, flags) };
-    return last.compiled;
-  } catch {
-    throw new BarnabasError('INVALID_REQUEST', `${JSON.stringify(source.slice(0, 100))} is no regular expression`);
+    const translated = source.replaceAll(/\\[^]/g, (one) => ESCAPES[one] ?? one);
+    return compileRe2(fromJavaScriptSyntax(translated, flags), flags);
+  } catch (error) {
+    try {
+      return new RegExp(source, `${flags}gu`);
+    } catch {
+      const why = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
+      const shown = JSON.stringify(source.slice(0, 100));
+      throw new BarnabasError('INVALID_REQUEST', `${shown} is not a valid regular expression: ${why}`);
+    }
   }
 }
 
-const flagsOf = (flags: string): string => `u${flags.includes('i') ? 'i' : ''}${flags.includes('g') ? 'g' : ''}`;
-
-export const matches = (text: string, pattern: string, flags = ''): boolean =>
-  compiledPattern(text, pattern, flagsOf(flags.replace('g', ''))).test(text);
-
-/** In `by`, \\1 stands for the first group, and \\& for all. */
-export function replacedByPattern(text: string, pattern: string, by: string, flags = ''): string {
-  const found = compiledPattern(text, pattern, flagsOf(flags));
-  found.lastIndex = 0;
-  return text.replace(found, (whole: string, ...groups: readonly unknown[]) =>
-    by.replace(/\\([\d&\\])/g, (_, one: string) =>
-      one === '&'
-        ? whole
-        : one === '\\'
-          ? one
-          : typeof groups[Number(one) - 1] === 'string'
-            ? String(groups[Number(one) - 1])
-            : '',
-    ),
-  );
+/** Throws POLICY_VIOLATION if matching this text could take too long. */
+function patternFor(text: string, source: string, flags: string): Re2 | RegExp {
+  const own = flags.includes('i') ? 'is' : 's';
+  const id = `${own}/${source}`;
+  const pattern = cache.get(id) ?? compile(source, own);
+  if (!cache.has(id) && cache.size >= MAX_CACHED) cache.clear();
+  cache.set(id, pattern);
+  if (pattern instanceof RegExp) checkBacktracking(text, source);
+  else if (pattern.programSize() * text.length > MAX_STEPS) {
+    throw tooExpensive(`for a text of ${text.length} characters. Use a simpler pattern, or LIKE`);
+  }
+  return pattern;
 }
 
-/** SIMILAR TO: of the whole text, where % stands for any characters and _ for one. */
-export const isSimilar = (text: string, pattern: string): boolean =>
-  matches(text, `^${pattern.replace(/[.^$]/g, '\\$&').replace(/%/g, '.*').replace(/_/g, '.')}$`);
+function checkBacktracking(text: string, source: string): void {
+  const { maxQuantifiers, maxCharacters, maxCharactersIfSeveral } = BACKTRACKING;
+  const plain = source.replace(/\\./g, 'x').replace(/\[[^\]]*\]/g, 'x');
+  const quantifiers = plain.match(/[*+?{]/g)?.length ?? 0;
+  const limit = quantifiers > 1 ? maxCharactersIfSeveral : maxCharacters;
+  if (/\)[*+?{]/.test(plain) || quantifiers > maxQuantifiers || text.length > limit) {
+    throw tooExpensive(
+      `for a text of ${text.length} characters. Remove its lookaround, back-references or large repetitions`,
+    );
+  }
+}
+
+const tooExpensive = (why: string): BarnabasError =>
+  new BarnabasError('POLICY_VIOLATION', `the regular expression is too expensive ${why}`);
+
+export function matches(text: string, source: string, flags = ''): boolean {
+  const pattern = patternFor(text, source, flags);
+  return pattern instanceof RegExp ? text.search(pattern) >= 0 : pattern.test(text);
+}
+
+/** In `by`, \\1 is the first group and \\& the whole match. With the flag g, every match is replaced. */
+export function replacedByPattern(text: string, source: string, by: string, flags = ''): string {
+  const pattern = patternFor(text, source, flags);
+  const deadlineMs = performance.now() + MAX_REPLACE_MS;
+  let [result, end] = ['', 0];
+  for (const match of pattern instanceof RegExp ? text.matchAll(pattern) : pattern.matchAll(text)) {
+    const start = match.index ?? 0;
+    const groupOf = (name: string) => match[name === '&' ? 0 : Number(name) || -1] ?? '';
+    result +=
+      text.slice(end, start) + by.replace(/\\([\d&\\])/g, (_, name: string) => (name === '\\' ? name : groupOf(name)));
+    end = start + match[0].length;
+    if (!flags.includes('g')) break;
+    if (text.length > BACKTRACKING.maxCharacters && performance.now() > deadlineMs) {
+      throw tooExpensive(`for a text of ${text.length} characters: replacing took more than ${MAX_REPLACE_MS} ms`);
+    }
+  }
+  return result + text.slice(end);
+}
+
+/** SIMILAR TO matches the whole text. `%` stands for any characters and `_` for one; `.`, `^` and `$` are literal. */
+export function isSimilar(text: string, pattern: string): boolean {
+  const source = pattern.replaceAll(/\\[^]|\[\^?\]?(?:\[:\w+:\]|\\[^]|[^\]\\])*\]|[.^$%_]/g, (token) => {
+    if (token.length > 1) return token;
+    return token === '%' ? '.*' : token === '_' ? '.' : `\\${token}`;
+  });
+  return matches(text, `^(?:${source})$`);
+}

@@ -24,17 +24,17 @@ export interface ResolvedSubscriptions {
 
 /** Patterns in use, with the topics that they match in the newest image seen. */
 export class PatternTable {
-  readonly #patterns = new Map<string, { readonly pattern: TopicPattern; topics: ResolvedTopics }>();
+  readonly #patterns = new Map<string, { readonly pattern: NameMatcher; topics: ResolvedTopics }>();
 
   /** Throws INVALID_REGULAR_EXPRESSION. */
   check(source: string): void {
-    if (!this.#patterns.has(source)) new TopicPattern(source);
+    if (!(this.#patterns.get(source)?.pattern instanceof TopicPattern)) new TopicPattern(source);
   }
 
   topicsOf(source: string, image: MetadataImage): ReadonlySet<string> {
     let entry = this.#patterns.get(source);
     if (entry === undefined) {
-      entry = { pattern: new TopicPattern(source), topics: NOTHING_RESOLVED };
+      entry = { pattern: storedPattern(source), topics: NOTHING_RESOLVED };
       this.#patterns.set(source, entry);
     }
     entry.topics = resolved(entry.pattern, entry.topics, image);
@@ -44,6 +44,20 @@ export class PatternTable {
   /** Forgets all patterns but `sources`, those that members still use. */
   retain(sources: ReadonlySet<string>): void {
     for (const source of this.#patterns.keys()) if (!sources.has(source)) this.#patterns.delete(source);
+  }
+}
+
+type NameMatcher = Pick<TopicPattern, 'matches'>;
+
+/**
+ * An earlier release may have stored a pattern that this one rejects. It must not stop the coordinator: it matches
+ * nothing, and its member gets INVALID_REGULAR_EXPRESSION when it sends the pattern again.
+ */
+function storedPattern(source: string): NameMatcher {
+  try {
+    return new TopicPattern(source);
+  } catch {
+    return { matches: () => false };
   }
 }
 
@@ -57,7 +71,7 @@ interface ResolvedTopics {
 const NOTHING_RESOLVED: ResolvedTopics = { idsByName: undefined, verdicts: new Map(), matched: new Set() };
 
 /** Tests only names that are new. `idsByName` changes with no other event than a topic's coming or going. */
-function resolved(pattern: TopicPattern, before: ResolvedTopics, { topics }: MetadataImage): ResolvedTopics {
+function resolved(pattern: NameMatcher, before: ResolvedTopics, { topics }: MetadataImage): ResolvedTopics {
   if (before.idsByName === topics.idsByName) return before;
   const verdicts = new Map<string, boolean>();
   const matched = new Set<string>();

@@ -1,0 +1,99 @@
+/**
+ * Regular expressions that come from users, matched by re2js in time linear in the text. JavaScript's own engine
+ * backtracks, so one pattern could block the event loop for hours. The library is loaded on first use.
+ */
+import type { RE2JS } from 're2js';
+
+export type Re2 = RE2JS;
+
+/** Counted repetitions copy their operand. A pattern of this size compiles in about a quarter of a second. */
+const MAX_EXPANDED_SIZE = 100_000;
+const MAX_CACHED = 32;
+
+const library = (): typeof RE2JS => (require('re2js') as { readonly RE2JS: typeof RE2JS }).RE2JS;
+
+/** An escape, a character class, a counted repetition, or one character. */
+const TOKEN = /\\[^]|\[\^?\]?(?:\[:\w+:\]|\\[^]|[^\]\\])*\]|\{\d+(?:,\d*)?\}|[^]/g;
+
+/** Estimates the size of the compiled program without compiling it. */
+function expandedSize(source: string): number {
+  const outer: number[] = [];
+  let [size, last] = [0, 0];
+  for (const [token] of source.matchAll(TOKEN)) {
+    if (token === '(') {
+      outer.push(size);
+      [size, last] = [0, 0];
+    } else if (token === ')') {
+      last = size;
+      size += outer.pop() ?? 0;
+    } else if (token.length > 1 && token.startsWith('{')) {
+      const count = Math.max(1, ...(token.match(/\d+/g) ?? []).map(Number));
+      size += last * (count - 1);
+      last *= count;
+    } else {
+      last = 1;
+      size += 1;
+    }
+  }
+  return outer.reduce((sum, one) => sum + one, size);
+}
+
+/** Compiles RE2 syntax. `flags` may contain i, m and s. Throws an Error if the pattern is not valid or too large. */
+export function compileRe2(source: string, flags = ''): Re2 {
+  if (source.length > MAX_EXPANDED_SIZE / 10 || !(expandedSize(source) <= MAX_EXPANDED_SIZE)) {
+    throw new Error('the pattern is too long or has too many counted repetitions');
+  }
+  const re2 = library();
+  const bits = { i: re2.CASE_INSENSITIVE, m: re2.MULTILINE, s: re2.DOTALL };
+  const set = Object.entries(bits).reduce((all, [flag, bit]) => (flags.includes(flag) ? all | bit : all), 0);
+  return re2.compile(source, set);
+}
+
+const SPACES = String.raw`\s\v\p{Z}\x{feff}`;
+
+/** Rewrites what means something else in RE2 than in JavaScript: white space, line ends, and `\u` escapes. */
+export function fromJavaScriptSyntax(source: string, flags: string): string {
+  const escapes = source.replaceAll(
+    /\\(?:u(?![dD][89a-fA-F])([\da-fA-F]{4})|u\{([\da-fA-F]+)\}|[^])/g,
+    (all, short?: string, long?: string) => ((short ?? long) === undefined ? all : `\\x{${short ?? long}}`),
+  );
+  return escapes.replaceAll(TOKEN, (token) => {
+    if (token.startsWith('[')) return token.replaceAll(/\\[^]/g, (one) => (one === '\\s' ? SPACES : one));
+    if (token === '\\s' || token === '\\S') return `[${token === '\\S' ? '^' : ''}${SPACES}]`;
+    return token === '.' && !flags.includes('s') ? String.raw`[^\n\r\x{2028}\x{2029}]` : token;
+  });
+}
+
+/** The part of RegExp that both engines have. */
+export interface Matcher {
+  test(text: string): boolean;
+  exec(
+    text: string,
+  ): (readonly (string | undefined)[] & { readonly groups?: Readonly<Record<string, string>> | undefined }) | null;
+  toString(): string;
+}
+
+const cache = new Map<string, Matcher>();
+
+/**
+ * Like `new RegExp(source, flags)` for the flags i, m, s and u, but linear in time. A pattern that RE2 cannot express, such
+ * as one with a lookahead or a back-reference, still runs on JavaScript's engine.
+ */
+export function linearRegExp(source: string, flags = ''): Matcher {
+  const id = `/${source}/${flags}`;
+  const known = cache.get(id);
+  if (known !== undefined) return known;
+  let matcher: Matcher = new RegExp(source, flags);
+  try {
+    // RE2 reads `[]` and `[^]` as the start of a class that contains a bracket.
+    if (!/\[\^?\]/.test(source)) {
+      const compiled = compileRe2(fromJavaScriptSyntax(source, flags), flags);
+      matcher = { test: (text) => compiled.test(text), exec: (text) => compiled.exec(text), toString: () => id };
+    }
+  } catch {
+    // The pattern is valid, but needs backtracking.
+  }
+  if (cache.size >= MAX_CACHED) cache.clear();
+  cache.set(id, matcher);
+  return matcher;
+}
