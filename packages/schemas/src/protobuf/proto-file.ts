@@ -110,8 +110,9 @@ function unprintedOf(object: ReflectionObject): string[] {
   const { nestedArray = [], fieldsArray = [], oneofsArray = [], methodsArray = [] } = object as Partial<Type & Service>;
   const { extend, id, type } = object as Partial<Field>;
   // `options` has only the last value of a repeated custom option, such as the tags of a field.
+  const parsedOptions = (object.parsedOptions ?? []) as readonly Options[];
   const isPrinted = !['Service', 'Method', 'OneOf'].includes(object.constructor.name);
-  const options = (object.parsedOptions ?? []).filter((one) => !isPrinted || Object.keys(one)[0]?.startsWith('('));
+  const options = parsedOptions.filter((one) => !isPrinted || Object.keys(one)[0]?.startsWith('('));
   const facts = [...options, ...Object.entries(valuesOptions), ...reserved, ...(extend ? [[extend, id, type]] : [])];
   return [
     ...(facts.length === 0 ? [] : [`${object.fullName} ${JSON.stringify(facts)}`]),
