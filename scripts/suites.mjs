@@ -47,6 +47,7 @@ export const suites = {
     sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],
     'streams:oracle': ['streams results compared with Kafka Streams', program('compatibility/streams/main')],
     proxies: ['the configurations of docs/proxies.md against real proxies', program('compatibility/proxies/main')],
+    s3: ['S3 requests against moto and SeaweedFS', program('compatibility/s3/main')],
     kerberos: ['authentication with tickets from MIT Kerberos', ['scripts/kerberos.mjs']],
     upgrade: ['a rolling upgrade from an earlier release', program('compatibility/upgrade/main')],
   },

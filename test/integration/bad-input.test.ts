@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { once } from 'node:events';
 import { BatchBuilder, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { addressOf, metric, Nodes, until } from '../support/nodes';
 import { framed, outcomeOf, Wire } from '../support/wire';
 import type { Outcome } from '../support/wire';

@@ -4,7 +4,7 @@
  */
 import { conflictOf } from '@barnabas/client';
 import type { BarnabasClient, Producer } from '@barnabas/client';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { addressOf, Nodes } from '../support/nodes';
 

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import type { RoleName, RunningNode } from '@barnabas/cli/node';
+import type { RoleName, RunningNode } from '@barnabas/node';
 import { v1 } from '@barnabas/protocol';
 import { addressOf, Nodes, readAll } from '../support/nodes';
 import { flip } from '../support/rot';

@@ -1,7 +1,7 @@
 /** Disks that have lost writes: nothing short is served, no offset is given out twice, and an operator decides. */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { command } from '../support/command';
 import { Nodes, readAll } from '../support/nodes';
 

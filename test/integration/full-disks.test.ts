@@ -1,5 +1,5 @@
 /** Disks without room: who leads meanwhile, and afterwards. A disk is full here for a broker that holds back all of it. */
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { Nodes, addressOf, readAll, until } from '../support/nodes';
 
 let nodes: Nodes;

@@ -8,7 +8,7 @@ import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { v1 } from '@barnabas/protocol';
 import { Client, credentials } from '@grpc/grpc-js';
 import { startTestNode } from '../support/test-node.js';

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { Membership } from '@barnabas/client';
 import type { BarnabasClient, GroupTopicPartition } from '@barnabas/client';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { command } from '../support/command';
 import { addressOf, Nodes, until } from '../support/nodes';
 

@@ -2,7 +2,7 @@
  * Group coordinators on three real brokers, by their unary calls: made once, found from anywhere, moved by
  * a death, a stop and a restart, with everything that was committed still there.
  */
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition, errorFromProto, v1 } from '@barnabas/protocol';
 import type { ErrorMessage } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';

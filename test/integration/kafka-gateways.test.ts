@@ -1,7 +1,7 @@
 /** Gateways with ports for Kafka's clients appear as the brokers of one cluster, and clients go on when one comes or goes. */
 import { connect } from 'node:net';
 import type { BarnabasClient } from '@barnabas/client';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { ConfigResourceTypes, Kafka, logLevel, Partitioners } from 'kafkajs';
 import type { Admin, ISocketFactory, KafkaConfig } from 'kafkajs';
 import { addressOf, reservePorts, Nodes, readAll, until } from '../support/nodes.js';

@@ -6,7 +6,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { formatAddress } from '@barnabas/common/config';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { CertificateStore } from '@barnabas/rpc';
 import { makeAuthority } from '@barnabas/auth';
 import { parse } from 'yaml';

@@ -2,7 +2,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import { v1 } from '@barnabas/protocol';

@@ -1,7 +1,7 @@
 /** One role each: a controller, three brokers, two gateways, every one a node with its own directory. */
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { v1 } from '@barnabas/protocol';
 import { until } from '../support/until.js';
 import { addressOf, Nodes, readAll } from '../support/nodes';

@@ -2,7 +2,7 @@
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { BarnabasClient, OtlpTracer } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';

@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { command } from '../support/command';
 import { addressOf, Nodes, until } from '../support/nodes';
 import { reservePorts } from '../support/ports';

@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
-import type { RunningNode } from '@barnabas/cli/node';
+import type { RunningNode } from '@barnabas/node';
 import { formatAddress } from '@barnabas/common/config';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
 import { NodeProcess } from '../../support/node-process.js';

@@ -5,8 +5,8 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { startNode } from '@barnabas/cli/node';
-import type { RunningNode } from '@barnabas/cli/node';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
 import { silentLogger } from '@barnabas/common';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { command } from '../../support/command.js';
