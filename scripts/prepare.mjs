@@ -8,9 +8,12 @@ import { compiler } from './compiler.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 
+/** With their references, these are all shipped packages. The command loads the connectors by name, without a reference. */
+const SHIPPED = ['packages/cli', 'packages/streams', 'packages/connectors'];
+
 if (process.env.BARNABAS_SETUP === undefined) {
   if (fs.existsSync(compiler)) {
-    const { status } = spawnSync(process.execPath, [compiler, '-b', 'packages/cli', 'packages/streams'], {
+    const { status } = spawnSync(process.execPath, [compiler, '-b', ...SHIPPED], {
       cwd: root,
       stdio: ['ignore', process.stderr, process.stderr],
     });
