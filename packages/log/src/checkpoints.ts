@@ -44,6 +44,11 @@ export interface Arrival {
   readonly isWhole: boolean;
 }
 
+interface CleanShutdown {
+  readonly brokerEpoch: number;
+  readonly syncedLogs: Set<string>;
+}
+
 export const CHECKPOINTS = 'checkpoints';
 
 const NOTHING: Checkpoint = { highWatermark: 0, logStartOffset: 0 };
@@ -75,8 +80,7 @@ export class Checkpoints {
     private current: KeyValueStore | undefined,
     private readonly reopen: () => Promise<KeyValueStore>,
     private readonly directory: string,
-    /** The broker epoch under which this directory was last closed in good order; -1 if it was not. */
-    readonly cleanShutdownEpoch: number,
+    private readonly cleanShutdown: CleanShutdown,
     readonly directoryId: string | undefined,
     /** The directory belonged to no broker before. */
     readonly isNew: boolean,
@@ -109,6 +113,16 @@ export class Checkpoints {
       await store.close();
       throw error;
     }
+  }
+
+  /** The broker epoch under which this directory was last closed cleanly; -1 if it was not. */
+  get cleanShutdownEpoch(): number {
+    return this.cleanShutdown.brokerEpoch;
+  }
+
+  /** The logs with a relaxed flush policy that the last clean shutdown synced, and that have not been opened since. */
+  get syncedLogs(): Set<string> {
+    return this.cleanShutdown.syncedLogs;
   }
 
   async read(topicId: string, partition: number): Promise<Checkpoint> {
@@ -234,8 +248,8 @@ export class Checkpoints {
   }
 
   /** Everything is on disk; nothing is written afterwards. */
-  async stoppedInOrder(brokerEpoch: number): Promise<void> {
-    const value = Buffer.from(JSON.stringify({ brokerEpoch }));
+  async stoppedInOrder(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
+    const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs }));
     await this.#write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
   }
 
@@ -302,15 +316,20 @@ async function directoryIdOf(
 }
 
 /** It holds for one start: from here on a crash is a crash. */
-async function takeCleanShutdown(store: KeyValueStore): Promise<number> {
+async function takeCleanShutdown(store: KeyValueStore): Promise<CleanShutdown> {
+  const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>() };
   const value = await store.get(CLEAN_SHUTDOWN_KEY);
-  if (value === undefined) return -1;
+  if (value === undefined) return unclean;
   await store.write([{ type: 'del', key: CLEAN_SHUTDOWN_KEY }], { sync: true });
   try {
-    const { brokerEpoch } = JSON.parse(value.toString()) as { brokerEpoch?: unknown };
-    return typeof brokerEpoch === 'number' && Number.isSafeInteger(brokerEpoch) ? brokerEpoch : -1;
+    const { brokerEpoch, syncedLogs } = JSON.parse(value.toString()) as {
+      brokerEpoch?: unknown;
+      syncedLogs?: string[];
+    };
+    if (typeof brokerEpoch !== 'number' || !Number.isSafeInteger(brokerEpoch)) return unclean;
+    return { brokerEpoch, syncedLogs: new Set(syncedLogs) };
   } catch {
-    return -1;
+    return unclean;
   }
 }
 

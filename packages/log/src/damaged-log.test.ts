@@ -81,6 +81,25 @@ it('a log with a damaged batch in a table keeps what is around it', async () => 
   expect(await mended.verify()).toMatchObject({ corruption: undefined, records: 3 });
 });
 
+it('a log with a relaxed flush policy may be shorter after a crash, but not after a clean shutdown', async () => {
+  const world = new World();
+  const relaxed = { flushMessages: 1000 };
+  const appendCommitted = async (): Promise<void> => {
+    const log = await world.open(relaxed);
+    await world.append(log, ['a', 'b']).stable;
+    log.noteHighWatermark(2);
+  };
+  await appendCommitted();
+  await (await world.manager()).checkpoint();
+  await world.store(`${DIRECTORY}/checkpoints`).sync();
+  world.crash();
+  expect(await world.open(relaxed)).toMatchObject({ logEndOffset: 0, checkpointedHighWatermark: 2 });
+  await appendCommitted();
+  await world.stop(7);
+  await world.memory.destroy(ORDERS_LOCATION);
+  await expect(world.open(relaxed)).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 0 } });
+});
+
 describe('a log that is put aside', () => {
   const HOUR_MS = 3_600_000;
   const setUp = async () => {

@@ -186,6 +186,16 @@ export class StoredLogManager implements LogManager {
         await environment.store.use((store) => verifyLastSegment(store, storedFrom));
       }
       const log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
+      // With flush.messages=1 the broker checks this after every kind of shutdown.
+      const { highWatermark } = checkpointed;
+      if (!acceptLoss && log.logEndOffset < highWatermark && this.checkpoints.syncedLogs.has(idOf(partition))) {
+        await log.abandon();
+        throw new CorruptEntry(
+          log.logEndOffset,
+          `the log ends there, but was synced up to ${highWatermark} at shutdown`,
+        );
+      }
+      this.checkpoints.syncedLogs.delete(idOf(partition));
       // If the first records were lost, the log starts after them now.
       if (acceptLoss) await this.#writeCheckpoints([log], true);
       return log;
@@ -460,8 +470,10 @@ export class StoredLogManager implements LogManager {
     await this.journaled?.stores.close();
     await this.journaled?.databases.closeAll();
     const failed = results.find((result) => result.status === 'rejected');
-    if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined)
-      await this.checkpoints.stoppedInOrder(cleanShutdownEpoch);
+    if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined) {
+      const relaxed = logs.filter(({ config }) => config.flushMessages !== 1).map(idOf);
+      await this.checkpoints.stoppedInOrder(cleanShutdownEpoch, [...this.checkpoints.syncedLogs, ...relaxed]);
+    }
     await this.checkpoints.close();
     this.#logs.clear();
     this.#homes.clear();

@@ -4,6 +4,7 @@
  * and with keys it is encrypted as an object of a remote store is.
  */
 import { renameSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import path from 'node:path';
 import { parseRule, ruleKey } from '@barnabas/broker';
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
@@ -87,6 +88,8 @@ export async function writeState(directory: string, keysFile: string | null, sta
   const file = path.join(directory, FILE);
   writeFileSync(`${file}.new`, text, { mode: 0o600, flush: true });
   renameSync(`${file}.new`, file);
+  const handle = await open(directory, 'r');
+  await handle.sync().finally(() => handle.close());
 }
 
 function encryptedObjects(directory: string, keysFile: string | null): EncryptedObjects {

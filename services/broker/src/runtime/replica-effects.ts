@@ -12,7 +12,7 @@
 import { growingPauseMs, unreachable } from '@barnabas/common';
 import type { Clock, Logger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
-import { positionOf } from '../core/index.js';
+import { positionOf, refusals } from '../core/index.js';
 import type { Follow, FollowSink } from '../core/index.js';
 import type { DiskRoom } from './disk-room.js';
 import type { GatheredLog } from './gathered-log.js';
@@ -180,7 +180,12 @@ export class ReplicaEffects {
 
   #position(partition: ReplicaPartition, follow: Follow, sink: FollowSink): void {
     const log = this.options.logs.ofOnline(partition);
-    sink.positioned(positionOf(partition, follow, log.endOffsetForEpoch(follow.lastEpoch)));
+    const found = log.endOffsetForEpoch(follow.lastEpoch);
+    const position = positionOf(partition, follow, found);
+    if (position.kind !== 'agreed' && partition.isOutdatedBy(follow, found?.endOffset)) {
+      return this.options.onFailed(partition, refusals.outdatedLeader(partition, follow.brokerId));
+    }
+    sink.positioned(position);
   }
 
   #isrChanged(partition: ReplicaPartition, from: readonly number[]): void {
