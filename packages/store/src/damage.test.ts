@@ -54,6 +54,24 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).toHaveLength(1);
   });
 
+  it.each([0, 13, 39])('loses only operation %d of a write over several blocks to a flipped bit', async (lost) => {
+    const store = await levelStoreFactory.open(location);
+    await store.clear({});
+    const puts = all().map(
+      (key) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(`new-${key}`.padStart(3000)) }) as const,
+    );
+    await store.write(puts, { sync: true });
+    await store.close();
+    await flip(/\.log$/, `new-${keyOf(lost)}`);
+    const neighbours = {
+      ...(lost > 0 && { before: { key: Buffer.from(keyOf(lost - 1)) } }),
+      ...(lost < COUNT - 1 && { after: { key: Buffer.from(keyOf(lost + 1)) } }),
+    };
+    await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt', neighbours });
+    await levelStoreFactory.salvage?.(location);
+    expect(await keys()).toEqual(all(lost));
+  });
+
   it.each([
     ['the list of files has changed', () => flip(/^MANIFEST/, 'leveldb.')],
     ['the list of files cannot be found', async () => rm(await nameOf(/^CURRENT$/))],

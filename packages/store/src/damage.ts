@@ -9,6 +9,7 @@
 import { copyFile, open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from './level.js';
+import { recoverableRecords } from './damaged-writes.js';
 import { StoreError } from './errors.js';
 import type { Neighbours } from './errors.js';
 import { codeOf, toStoreError } from './level-errors.js';
@@ -44,8 +45,9 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
   if (oldest > 0 && names.length === 0) throw corrupt(location, 'the file with its latest writes is missing');
   for (const name of names.sort()) {
     const file = await readIfThere(join(location, name));
-    const found = file === undefined ? undefined : readLog(file, { isBehind });
-    if (found !== undefined && isDamaged(found)) throw damaged(location, name, found);
+    if (file === undefined) continue;
+    const found = readLog(file, { isBehind });
+    if (isDamaged(found)) throw damaged(location, name, { ...found, records: recoverableRecords(file, found) });
   }
 }
 
@@ -56,11 +58,12 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
 export async function salvage(location: string): Promise<void> {
   for (const name of (await readdir(location)).filter(isWriteAheadFile)) {
     const path = join(location, name);
-    const content = readLog(await readFile(path));
+    const file = await readFile(path);
+    const content = readLog(file);
     if (!isDamaged(content)) continue;
     const successor = await open(`${path}.new`, 'w');
     try {
-      await successor.writeFile(writeLog(content.records.map(({ bytes }) => bytes)));
+      await successor.writeFile(writeLog(recoverableRecords(file, content).map(({ bytes }) => bytes)));
       await successor.sync();
     } finally {
       await successor.close();

@@ -17,7 +17,7 @@
  *             whatever is empty in it
  */
 import { crc32c } from '@barnabas/protocol';
-import { hasOneFlippedBit } from './flipped-bit.js';
+import { findFlippedBit } from './flipped-bit.js';
 
 export type FaultKind = 'torn' | 'lost' | 'damaged';
 
@@ -141,6 +141,29 @@ export function frameRecord(record: Buffer, target: Buffer, at: number, fileByte
   return end;
 }
 
+/** The data bytes of a fault that differ from what was written by one bit, up to a fragment with other damage. */
+export function flippedBytesIn(file: Buffer, { from, to }: Fault): { position: number; original: number }[] {
+  const found: { position: number; original: number }[] = [];
+  for (let at = from; at < to; ) {
+    const end = at + HEADER_BYTES + lengthAt(file, at);
+    if (end > blockEnd(file, at)) break;
+    if (fragmentAt(file, at) === undefined) {
+      const flip = findFlippedBit(file.subarray(at + TYPE_AT, end), unmask(file.readUInt32LE(at)));
+      if (flip === undefined || flip.index === 0) break;
+      const position = at + TYPE_AT + flip.index;
+      found.push({ position, original: file.readUInt8(position) ^ flip.bit });
+    }
+    at = leftInBlock(end) < HEADER_BYTES ? end + leftInBlock(end) : end;
+  }
+  return found;
+}
+
+/** Which byte of a record's data is stored at a position of the file. Each block that it reaches has a header. */
+export function offsetInRecord(recordAt: number, position: number): number {
+  const fragments = 1 + Math.floor(position / BLOCK_BYTES) - Math.floor(recordAt / BLOCK_BYTES);
+  return position - recordAt - fragments * HEADER_BYTES;
+}
+
 interface Gap {
   from: number;
   to: number;
@@ -229,7 +252,8 @@ function isFlipped(file: Buffer, at: number): boolean {
   if (end <= blockEnd(file, at)) {
     const stored = file.readUInt32LE(at);
     const covered = file.subarray(at + 6, end);
-    if (isPowerOfTwo(stored ^ mask(crc32c(covered))) || hasOneFlippedBit(covered, unmask(stored))) return true;
+    if (isPowerOfTwo(stored ^ mask(crc32c(covered))) || findFlippedBit(covered, unmask(stored)) !== undefined)
+      return true;
   }
   for (let bit = 0; bit < 16; bit++) if (fragmentAt(file, at, length ^ (1 << bit)) !== undefined) return true;
   return false;

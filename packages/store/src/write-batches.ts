@@ -10,6 +10,7 @@ import type { Entry } from './types.js';
 
 const DELETION = 0;
 const PUT = 1;
+const COUNT_AT = 8;
 const OPERATIONS_AT = 12;
 const LOG_NUMBER = 2;
 /** Level, number. */
@@ -28,6 +29,26 @@ export function putsOf(record: Buffer): Entry[] | undefined {
     else if (type !== DELETION) return undefined;
   }
   return reader.hasFailed ? undefined : puts;
+}
+
+/** The writes before and after the operation that holds a byte of this write; undefined if no operation holds it. */
+export function splitAround(record: Buffer, offset: number): { before: Buffer; after: Buffer } | undefined {
+  const part = (skipped: number, count: number, from: number, to: number): Buffer => {
+    const head = Buffer.alloc(OPERATIONS_AT);
+    head.writeBigUInt64LE(record.readBigUInt64LE() + BigInt(skipped));
+    head.writeUInt32LE(count, COUNT_AT);
+    return Buffer.concat([head, record.subarray(from, to)]);
+  };
+  const reader = new Reader(record, OPERATIONS_AT);
+  for (let index = 0; !reader.isDone && offset >= reader.position; index++) {
+    const from = reader.position;
+    if (reader.varint() === PUT) reader.bytes();
+    reader.bytes();
+    if (reader.hasFailed || offset >= reader.position) continue;
+    const after = part(index + 1, record.readUInt32LE(COUNT_AT) - index - 1, reader.position, record.length);
+    return { before: part(0, index, OPERATIONS_AT, from), after };
+  }
+  return undefined;
 }
 
 /** The files that a MANIFEST names after all its changes. */
@@ -88,7 +109,7 @@ class Reader {
 
   constructor(
     private readonly source: Buffer,
-    private position: number,
+    public position: number,
   ) {
     this.hasFailed = position > source.length;
   }
