@@ -1,5 +1,6 @@
 /** What can be simulated. */
 import { brokerScenario } from './broker/scenario.js';
+import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
 import type { Scenario } from './kernel/report.js';
@@ -14,4 +15,5 @@ export const SCENARIOS: readonly Scenario[] = [
   groupsScenario,
   transactionsScenario,
   queuesScenario,
+  cleanupScenario,
 ];

@@ -7,7 +7,7 @@ import type { Clock, Timers } from '@barnabas/common';
 import type { ControllerConfig } from '@barnabas/controller';
 import type { LogManager } from '@barnabas/log';
 import type { MetadataImage } from '@barnabas/metadata';
-import type { StoreFactory } from '@barnabas/store';
+import type { ObjectStore, StoreFactory } from '@barnabas/store';
 import type { Stage } from '../../kernel/stage.js';
 import type { Envelope } from '../network/call.js';
 import type { ClusterPlan, Need } from '../plan.js';
@@ -31,6 +31,8 @@ export interface ClusterPlant {
   readonly needs?: readonly Need[];
   /** How controllers are configured otherwise. */
   readonly controllerConfig?: Partial<ControllerConfig>;
+  /** The remote store of all brokers; without it they have none. */
+  readonly objects?: ObjectStore;
   /** A broker's disk. */
   files?(files: StoreFactory, site: PlantSite): StoreFactory;
   /** A broker's logs. */

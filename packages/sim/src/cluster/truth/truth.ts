@@ -129,10 +129,11 @@ export class Truth {
 
   #watch(brokerId: number, log: PartitionLog, { topic, topicId, partition }: TopicPartition): PartitionLog {
     const replica = this.replica(brokerId, topicId, partition);
-    // Of the topics of a run only the cluster's own are compacted.
-    replica.isCompacted = isInternalTopic(topic);
+    replica.isCompacted = isInternalTopic(topic) || log.config.cleanupPolicy.includes('compact');
     // A process may end between what the disk does and what it hears of it.
-    if (replica.beginning === log.logEndOffset && log.logStartOffset === log.logEndOffset) {
+    // An emptied log may also have stored only a part of its leader's tiered segments.
+    const isEmpty = (log.tier?.localStartOffset ?? log.logStartOffset) === log.logEndOffset;
+    if (isEmpty && replica.beginning !== undefined && log.logEndOffset <= replica.beginning) {
       replica.beginAt(log.logEndOffset);
     }
     if (log.logEndOffset > replica.endOffset) {

@@ -1,0 +1,94 @@
+/** A cluster with a remote store, the records that were committed in it, and brokers that stay away for long. */
+import type { PartitionLog } from '@barnabas/log';
+import { decodeRecords } from '@barnabas/protocol';
+import type { StoredRecord } from '@barnabas/protocol';
+import { MemoryObjects } from '@barnabas/store';
+import { Cluster } from '../cluster/cluster.js';
+import type { Onlooker } from '../cluster/cluster.js';
+import { Outages } from '../cluster/outages.js';
+import type { ClusterPlant } from '../cluster/plants/plant.js';
+import { MAX_RETENTION_MS, TABLE, planCleanup } from './plan.js';
+
+/** One replica of a topic's only partition. */
+export interface Replica {
+  readonly topic: string;
+  readonly brokerId: number;
+  readonly log: PartitionLog;
+  /** Bytes of its database and value files. */
+  diskBytes(): Promise<number>;
+}
+
+export class CleanupWorld extends Cluster {
+  readonly #objects: MemoryObjects;
+  /** By topic: a description of each committed record, by key in a compacted topic and else by offset. */
+  readonly #committed = new Map<string, Map<string, string>>();
+
+  constructor(seed: number, plant: ClusterPlant) {
+    const onlooker: { -readonly [K in keyof Onlooker]: Onlooker[K] } = {};
+    const objects = new MemoryObjects();
+    super(seed, { ...plant, objects }, planCleanup, onlooker);
+    this.#objects = objects;
+    for (const { name } of this.plan.topics) this.truth.mayDelete(`${name}-0`, Infinity);
+    onlooker.committed = ({ topic }, { bytes, baseOffset }) => {
+      const state = this.committed(topic);
+      for (const [index, record] of decodeRecords(bytes).entries()) {
+        applyRecord(state, topic, { ...record, offset: baseOffset + index });
+      }
+    };
+    this.#brokerLeavesLater();
+    this.#remoteStoreFailsLater();
+  }
+
+  get isReady(): boolean {
+    return this.plan.topics.every(({ name }) => this.image?.topics.named(name) !== undefined);
+  }
+
+  /** The live records of a topic, if retention deleted nothing. */
+  committed(topic: string): Map<string, string> {
+    const state = this.#committed.get(topic) ?? new Map<string, string>();
+    this.#committed.set(topic, state);
+    return state;
+  }
+
+  replicas(): Replica[] {
+    return this.plan.topics.flatMap(({ name: topic }) => {
+      const { id = '', partitions = [] } = this.image?.topics.named(topic) ?? {};
+      return (partitions[0]?.replicas ?? []).flatMap((brokerId) => {
+        const broker = this.brokers[brokerId - 1];
+        const log = broker?.logs?.log(id, 0);
+        if (broker === undefined || log === undefined) return [];
+        return [{ topic, brokerId, log, diskBytes: () => broker.disk.files.sizeOf(`logs/${topic}-0.${id}`) }];
+      });
+    });
+  }
+
+  #brokerLeavesLater(): void {
+    const { dice, brokers, nodes, trace, tally } = this;
+    this.troubleAfter(dice.between(3000, 8000), 'a broker leaves', () => {
+      const broker = dice.pick(brokers);
+      const ms = dice.between(2, 5) * MAX_RETENTION_MS;
+      trace.note(`  ${broker.name} is away for ${ms} ms`);
+      tally.count('brokers away beyond retention');
+      new Outages(this).separate([broker], nodes, ms);
+      this.troubleAfter(ms, 'a broker is back', () => this.#brokerLeavesLater());
+    });
+  }
+
+  #remoteStoreFailsLater(): void {
+    this.troubleAfter(this.dice.between(2000, 30_000), 'the remote store fails', () => {
+      this.tally.count('outages of the remote store');
+      this.#objects.failure = 'the simulated remote store is unavailable';
+      this.scheduler.after(this.dice.between(500, 6000), 'the remote store is back', () => {
+        this.#objects.failure = undefined;
+        this.#remoteStoreFailsLater();
+      });
+    });
+  }
+}
+
+/** Updates a topic's state as a consumer would. */
+export function applyRecord(state: Map<string, string>, topic: string, { offset, key, value }: StoredRecord): void {
+  const id = topic === TABLE ? String(key) : `offset ${offset}`;
+  if (value === null) state.delete(id);
+  else state.set(id, `${value.length} bytes at ${offset}`);
+}

@@ -1,0 +1,65 @@
+/** Writes records of any size and timestamp to the topics of the cleanup scenario, with pauses that leave them idle. */
+import { BarnabasError } from '@barnabas/protocol';
+import { ClientProcess } from '../cluster/clients/client-process.js';
+import { ARCHIVE, EVENTS, TABLE } from './plan.js';
+import type { CleanupWorld } from './world.js';
+
+const MINUTE_MS = 60_000;
+/** Just below max.message.bytes. */
+const MAX_VALUE_BYTES = 1_048_000;
+/** They dominate the running time. */
+const MAX_LARGE_RECORDS = 4;
+
+export class CleanupWriter {
+  #pending = 0;
+  #large = 0;
+
+  constructor(private readonly world: CleanupWorld) {
+    const { scheduler, dice, tally } = world;
+    const options = { allowAutoCreateTopics: false, lingerMs: dice.pick([0, 100]), deliveryTimeoutMs: 10_000 };
+    const producer = new ClientProcess(world, 'writer').client.producer({ ...options, requestTimeoutMs: 1500 });
+    const [keys, oddShare] = [dice.pick([3, 20]), dice.pick([0.1, 0.5, 1])];
+    const send = async (): Promise<void> => {
+      const topic = dice.pick([TABLE, TABLE, EVENTS, ARCHIVE]);
+      const value = topic === TABLE && dice.chance(0.3) ? null : this.#value();
+      const timestamp = dice.chance(oddShare) ? this.#oddTimestamp() : scheduler.clock().now();
+      await producer.send({ topic, partition: 0, key: `key-${dice.below(keys)}`, value, timestamp });
+      tally.count(value === null ? 'tombstones' : 'records acknowledged');
+    };
+    const next = (): void => {
+      scheduler.after(dice.chance(0.02) ? dice.between(1000, 6000) : dice.between(1, 300), 'writer', () => {
+        if (world.isEnding) return;
+        next();
+        if (!world.isReady || this.#pending > 20) return;
+        this.#pending += 1;
+        send()
+          .catch((error: unknown) => {
+            if (!(error instanceof BarnabasError)) return world.fail(error);
+            tally.count(`sending failed with ${error.errorName}`);
+          })
+          .finally(() => (this.#pending -= 1))
+          .catch((error: unknown) => world.fail(error));
+      });
+    };
+    next();
+  }
+
+  get isDone(): boolean {
+    return this.#pending === 0;
+  }
+
+  /** Spaces: the cluster's checks take the text before the first one for a producer's mark. */
+  #value(): Buffer {
+    const { dice, tally } = this.world;
+    if (this.#large >= MAX_LARGE_RECORDS || !dice.chance(0.03)) return Buffer.alloc(dice.pick([10, 500, 5000]), ' ');
+    this.#large += 1;
+    tally.count('batches near the size limit');
+    return Buffer.alloc(dice.pick([600_000, MAX_VALUE_BYTES]), ' ');
+  }
+
+  #oddTimestamp(): number {
+    const { dice, scheduler, tally } = this.world;
+    tally.count('odd timestamps');
+    return dice.pick([-1, -1, 0, scheduler.clock().now() + dice.between(10, 50) * MINUTE_MS]);
+  }
+}
