@@ -12,6 +12,10 @@ test('a manifest of the trigger for Apache Kafka means the same', () => {
     limitToPartitionsWithLag: 'true',
     partitionLimitation: '1,2, 10-12',
     sasl: 'none',
+    caCert: '/tls/ca.pem',
+    tlsClientCert: '/tls/client.pem',
+    tlsClientKey: '/tls/client.key',
+    tlsCertFile: '/tls/ca.pem',
   };
   const trigger = readTrigger(metadata);
   expect(trigger).toEqual({

@@ -25,9 +25,10 @@ export interface Trigger {
   readonly limit: 'partitions' | 'partitions-with-lag' | 'even' | 'none';
 }
 
-/** How KEDA finds the gateway, and what its Kafka trigger needs to reach brokers by itself. */
+/** KEDA's own keys: how it reaches the gateway, and how its Kafka trigger would reach brokers. */
 const UNUSED = [
   ...['scalerAddress', 'enableTLS', 'bootstrapServers', 'version', 'fullMetadata'],
+  ...['caCert', 'tlsClientCert', 'tlsClientKey', 'tlsCertFile'],
   ...['tls', 'unsafeSsl', 'sasl', 'saslTokenProvider', 'awsRegion'],
 ];
 /** Consumers of a share group share partitions, and the coordinator counts deliveries. */

@@ -7,7 +7,11 @@ import type { KubernetesApi, WatchEvent } from './kubernetes-api.js';
 const named = (name: string, resourceVersion: string) => ({ metadata: { name, resourceVersion } });
 
 /** Takes lists and watches one after another; the last watch lasts until the end. */
-async function follow(lists: readonly (readonly string[])[], watches: readonly (readonly WatchEvent[] | Error)[]) {
+async function follow(
+  lists: readonly (readonly string[])[],
+  watches: readonly (readonly WatchEvent[] | Error)[],
+  pauses: number[] = [],
+) {
   const told: string[] = [];
   const stop = new AbortController();
   let [listed, watched] = [0, 0];
@@ -31,11 +35,12 @@ async function follow(lists: readonly (readonly string[])[], watches: readonly (
     api: api as KubernetesApi,
     path: '/x',
     logger: silentLogger,
+    clock: { monotonic: () => 0 },
     onListed: () => undefined,
     onChange: ({ metadata }: { readonly metadata: { readonly name: string } }) => void told.push(`+${metadata.name}`),
     onGone: (name: string) => void told.push(`-${name}`),
   };
-  await followResources(options, stop.signal);
+  await followResources(options, stop.signal, async (ms) => void pauses.push(ms));
   return told;
 }
 
@@ -67,4 +72,14 @@ test.each([
       [gone, []],
     ),
   ).toEqual([...['list 1', '+a', '+b', 'watch from 100', 'list 2', '-a', '+b', '+c', 'watch from 200']]);
+});
+
+test.each([
+  ['fail although every list succeeds', new KubernetesError(403, 'Forbidden')],
+  ['end at once without an event', []],
+])('pauses grow while watches %s', async (_, watch) => {
+  const pauses: number[] = [];
+  await follow([], Array<typeof watch>(8).fill(watch), pauses);
+  const least = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];
+  expect(pauses.map((ms, at) => Math.floor(ms / (least[at] ?? 0)))).toEqual(least.map(() => 1));
 });

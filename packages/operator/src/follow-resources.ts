@@ -3,7 +3,7 @@
  * version that the server has forgotten (410 Gone), a server that restarts, a connection that is silent.
  */
 import { growingPauseMs } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import type { Clock, Logger } from '@barnabas/common';
 import type { Resource } from './core/index.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
@@ -14,6 +14,7 @@ export interface FollowOptions {
   /** Of the kind, in its namespace, with a selector if there is one. */
   readonly path: string;
   readonly logger: Logger;
+  readonly clock: Pick<Clock, 'monotonic'>;
   readonly onChange: (resource: Resource) => void;
   readonly onGone: (name: string) => void;
   /** The first list is here. */
@@ -25,18 +26,31 @@ interface List {
   readonly items: readonly Resource[];
 }
 
-const PAUSE = { minMs: 200, maxMs: 10_000 };
+/** As in client-go's reflector: each pause is up to twice as long by chance, and they restart after two quiet minutes. */
+const PAUSE = { minMs: 800, maxMs: 30_000 };
+const RESET_MS = 120_000;
+/** A watch that ends sooner without an event has failed. */
+const MIN_WATCH_MS = 1_000;
 
 /** Resolves when the signal is aborted. */
-export async function followResources(options: FollowOptions, signal: AbortSignal): Promise<void> {
-  const { path, logger } = options;
+export async function followResources(options: FollowOptions, signal: AbortSignal, wait = pause): Promise<void> {
+  const { path, logger, clock } = options;
   const known = new Set<string>();
   let failures = 0;
+  let resumedAt = clock.monotonic();
+  const backOff = async (): Promise<void> => {
+    failures = clock.monotonic() - resumedAt > RESET_MS ? 1 : failures + 1;
+    await wait(growingPauseMs(PAUSE, failures) * (1 + Math.random()), signal);
+    resumedAt = clock.monotonic();
+  };
   while (!signal.aborted) {
     try {
       let version = await list(options, known, signal);
-      failures = 0;
-      while (!signal.aborted) version = await watch(options, known, version, signal);
+      while (!signal.aborted) {
+        const [before, startMs] = [version, clock.monotonic()];
+        version = await watch(options, known, version, signal);
+        if (!signal.aborted && version === before && clock.monotonic() - startMs < MIN_WATCH_MS) await backOff();
+      }
     } catch (error) {
       if (signal.aborted) return;
       const isForgotten = error instanceof KubernetesError && error.status === 410;
@@ -45,8 +59,7 @@ export async function followResources(options: FollowOptions, signal: AbortSigna
         const action = 'look at the API server, and at the rights of the service account';
         logger.warn('Resources cannot be followed', { action, path, error: String(error) });
       }
-      failures++;
-      await pause(isForgotten ? PAUSE.minMs : growingPauseMs(PAUSE, failures), signal);
+      await backOff();
     }
   }
 }

@@ -6,7 +6,11 @@ import { Agent, request } from 'node:https';
 import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
+import { retryAfterMs } from '@barnabas/common/retry-after';
 import { readTextFile } from '@barnabas/common/text';
+import { KubernetesError, withRetries } from './request-retries.js';
+
+export { KubernetesError } from './request-retries.js';
 
 export interface KubernetesServer {
   /** https://host:port */
@@ -14,18 +18,6 @@ export interface KubernetesServer {
   /** Files: Kubernetes renews both while a pod runs. */
   readonly tokenFile: string;
   readonly authorityFile: string;
-}
-
-/** What the server answers instead of the resource. */
-export class KubernetesError extends Error {
-  override readonly name = 'KubernetesError';
-  constructor(
-    /** Of HTTP: 404 not found, 409 conflict, 410 gone, 422 invalid. */
-    readonly status: number,
-    message: string,
-  ) {
-    super(message);
-  }
 }
 
 export interface WatchEvent {
@@ -39,17 +31,27 @@ const WATCH_SECONDS = 240;
 const SILENCE_MS = (WATCH_SECONDS + 30) * 1_000;
 
 export class KubernetesApi {
-  readonly #agent = new Agent({ keepAlive: true });
+  #agent = new Agent({ keepAlive: true });
+  /** For requests without a signal of their own. */
+  #signal: AbortSignal | undefined;
 
   constructor(private readonly server: KubernetesServer) {}
+
+  /** The same API over the same connections, whose requests fail once the signal is aborted. */
+  until(signal: AbortSignal): KubernetesApi {
+    const api = new KubernetesApi(this.server);
+    api.#agent = this.#agent;
+    api.#signal = signal;
+    return api;
+  }
 
   /** Rejects with a KubernetesError, or with what the system says of the connection. */
   async send<T>(
     method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE',
     path: string,
-    { body, signal }: { readonly body?: object; readonly signal?: AbortSignal | undefined } = {},
+    { body, signal = this.#signal }: { readonly body?: object; readonly signal?: AbortSignal | undefined } = {},
   ): Promise<T> {
-    const response = await this.#open(method, path, { body, signal });
+    const response = await withRetries(method, () => this.#open(method, path, { body, signal }), signal);
     return JSON.parse(await text(response)) as T;
   }
 
@@ -65,7 +67,8 @@ export class KubernetesApi {
       resourceVersion,
       timeoutSeconds: String(WATCH_SECONDS),
     });
-    const response = await this.#open('GET', `${path}${path.includes('?') ? '&' : '?'}${query}`, { signal });
+    const url = `${path}${path.includes('?') ? '&' : '?'}${query}`;
+    const response = await withRetries('GET', () => this.#open('GET', url, { signal }), signal);
     response.setTimeout(SILENCE_MS, () => response.destroy(new Error('the watch is silent')));
     for await (const line of createInterface({ input: response })) {
       if (line !== '') yield JSON.parse(line) as WatchEvent;
@@ -93,7 +96,7 @@ export class KubernetesApi {
       const sent = request(new URL(path, url), options, (response) => {
         const { statusCode = 0 } = response;
         if (statusCode < 300) resolve(response);
-        else text(response).then((answer) => reject(errorOf(statusCode, answer)), reject);
+        else text(response).then((answer) => reject(errorOf(response, answer)), reject);
       });
       sent.setTimeout(TIMEOUT_MS, () => sent.destroy(new Error(`no answer within ${TIMEOUT_MS} ms`)));
       sent.on('error', reject);
@@ -102,14 +105,19 @@ export class KubernetesApi {
   }
 }
 
-function errorOf(status: number, answer: string): KubernetesError {
+function errorOf({ statusCode = 0, headers }: IncomingMessage, answer: string): KubernetesError {
   let message = answer;
   try {
     message = (JSON.parse(answer) as { readonly message?: string }).message ?? answer;
   } catch {
     // A proxy between may answer in its own way.
   }
-  return new KubernetesError(status, message);
+  const retryAfter = headers['retry-after'];
+  return new KubernetesError(
+    statusCode,
+    message,
+    retryAfter === undefined ? undefined : retryAfterMs(retryAfter, Date.now()),
+  );
 }
 
 export function isStatus(error: unknown, status: number): boolean {

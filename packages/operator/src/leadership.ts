@@ -1,4 +1,4 @@
-/** Holds the Lease of the operators of one cluster, so that one of them works at a time. */
+/** Elects one operator of a cluster through a Lease, with the times of client-go's leader election. */
 import { setMaxListeners } from 'node:events';
 import type { Clock, Logger } from '@barnabas/common';
 import { mayTake, seeLease, takenLease } from './core/index.js';
@@ -24,8 +24,12 @@ interface Lease {
 
 const LEASE_SECONDS = 15;
 const RENEW_MS = 2_000;
-/** Before others may take the lease, its holder has stopped. */
-const GIVE_UP_MS = 10_000;
+/** Candidates wait up to this many times RENEW_MS longer, so that they do not poll in step. */
+const JITTER = 1.2;
+/** The holder stops working this long after it began its last successful renewal, well before the lease expires. */
+const RENEW_DEADLINE_MS = 10_000;
+/** Leaves time for a second attempt before the deadline. */
+const ATTEMPT_MS = RENEW_DEADLINE_MS / 2;
 
 /** Runs `work` whenever this process has the lease, and aborts its signal when that is lost; until `signal` is aborted. */
 export async function whileLeading(
@@ -36,8 +40,9 @@ export async function whileLeading(
   const { identity, logger, clock } = options;
   const holder = new LeaseHolder(options);
   while (!signal.aborted) {
+    const takenAt = clock.monotonic();
     if (!(await holder.take(signal))) {
-      await pause(RENEW_MS, signal);
+      await pause(RENEW_MS * (1 + JITTER * Math.random()), signal);
       continue;
     }
     logger.info('This operator works', { identity });
@@ -48,16 +53,37 @@ export async function whileLeading(
     const working = work(session).finally(() => lost.abort());
     // Its failure is thrown below.
     working.catch(() => undefined);
-    let renewedAt = clock.monotonic();
-    while (!session.aborted && clock.monotonic() - renewedAt < GIVE_UP_MS) {
+    // A timer, because the deadline must also pass while a request hangs.
+    const deadlineFrom = (startMs: number) =>
+      setTimeout(() => lost.abort(), Math.max(0, startMs + RENEW_DEADLINE_MS - clock.monotonic()));
+    let deadline = deadlineFrom(takenAt);
+    while (!session.aborted) {
       await pause(RENEW_MS, session);
-      if (!session.aborted && (await holder.take(session))) renewedAt = clock.monotonic();
-      else if (holder.isOfAnother()) break;
+      const startMs = clock.monotonic();
+      if (!session.aborted && (await holder.take(session))) {
+        clearTimeout(deadline);
+        deadline = deadlineFrom(startMs);
+      } else if (holder.isOfAnother()) break;
     }
+    clearTimeout(deadline);
     lost.abort();
     await working;
     if (signal.aborted) await holder.release();
     else logger.info('Another operator may work now', { identity });
+  }
+}
+
+/** Runs `work` with a signal that is aborted after ATTEMPT_MS, or with `outer`. */
+async function withinAttempt<T>(outer: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const attempt = new AbortController();
+  const abort = (): void => attempt.abort(new Error(`no response within ${ATTEMPT_MS} ms`));
+  const timer = setTimeout(abort, ATTEMPT_MS);
+  outer?.addEventListener('abort', abort);
+  try {
+    return await work(attempt.signal);
+  } finally {
+    clearTimeout(timer);
+    outer?.removeEventListener('abort', abort);
   }
 }
 
@@ -78,13 +104,15 @@ class LeaseHolder {
   async take(signal: AbortSignal): Promise<boolean> {
     const { identity, clock, logger } = this.options;
     try {
-      const lease = await this.#read(signal);
-      const spec = lease?.spec ?? {};
-      this.#seen = seeLease(this.#seen, spec, clock.monotonic());
-      if (lease !== undefined && !mayTake(this.#seen, identity, clock.monotonic())) return false;
-      const time = new Date(clock.now()).toISOString().replace('Z', '000Z');
-      await this.#write(lease, takenLease(spec, { identity, seconds: LEASE_SECONDS, time }));
-      return true;
+      return await withinAttempt(signal, async (attempt) => {
+        const lease = await this.#read(attempt);
+        const spec = lease?.spec ?? {};
+        this.#seen = seeLease(this.#seen, spec, clock.monotonic());
+        if (lease !== undefined && !mayTake(this.#seen, identity, clock.monotonic())) return false;
+        const time = new Date(clock.now()).toISOString().replace('Z', '000Z');
+        await this.#write(lease, takenLease(spec, { identity, seconds: LEASE_SECONDS, time }), attempt);
+        return true;
+      });
     } catch (error) {
       // Another was faster.
       if (!isStatus(error, 409) && !signal.aborted) {
@@ -98,15 +126,17 @@ class LeaseHolder {
   /** So that another need not wait until it is over. */
   async release(): Promise<void> {
     try {
-      const lease = await this.#read();
-      if (lease?.spec?.holderIdentity !== this.options.identity) return;
-      await this.#write(lease, { ...lease.spec, holderIdentity: '' });
+      await withinAttempt(undefined, async (attempt) => {
+        const lease = await this.#read(attempt);
+        if (lease?.spec?.holderIdentity !== this.options.identity) return;
+        await this.#write(lease, { ...lease.spec, holderIdentity: '' }, attempt);
+      });
     } catch (error) {
       this.options.logger.info('The lease is not given back: it ends by itself', { error: String(error) });
     }
   }
 
-  async #read(signal?: AbortSignal): Promise<Lease | undefined> {
+  async #read(signal: AbortSignal): Promise<Lease | undefined> {
     try {
       return await this.options.api.send<Lease>('GET', `${this.#path}/${this.options.name}`, { signal });
     } catch (error) {
@@ -116,13 +146,13 @@ class LeaseHolder {
   }
 
   /** With the version that was read: a lease that changed since then stays as it is. */
-  async #write(lease: Lease | undefined, spec: LeaseSpec): Promise<void> {
+  async #write(lease: Lease | undefined, spec: LeaseSpec, signal: AbortSignal): Promise<void> {
     const { api, name } = this.options;
     const body = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: lease?.metadata ?? { name }, spec };
     const written =
       lease === undefined
-        ? await api.send<Lease>('POST', this.#path, { body })
-        : await api.send<Lease>('PUT', `${this.#path}/${name}`, { body });
+        ? await api.send<Lease>('POST', this.#path, { body, signal })
+        : await api.send<Lease>('PUT', `${this.#path}/${name}`, { body, signal });
     this.#seen = { spec: written.spec ?? spec, since: this.options.clock.monotonic() };
   }
 }

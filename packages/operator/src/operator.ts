@@ -50,7 +50,7 @@ export function runOperator(options: OperatorOptions, signal: AbortSignal): Prom
   let current: Session | undefined;
   sampleResources(options.metrics, () => current?.samples() ?? []);
   const work = async (whileLeading: AbortSignal) => {
-    current = new Session(options);
+    current = new Session({ ...options, api: api.until(whileLeading) });
     await current.run(whileLeading).finally(() => (current = undefined));
   };
   return whileLeading({ api, namespace, name, identity, clock, logger }, work, signal);
@@ -107,6 +107,7 @@ class Session {
       {
         api,
         logger,
+        clock,
         path: `/apis/${API_GROUP}/v1/namespaces/${namespace}/${kind.plural}${query}`,
         onChange: (resource) => {
           const key = keyOf(resource.metadata.name);
@@ -133,11 +134,11 @@ class Session {
       if (key === undefined) {
         const waitMs = this.#unlisted.size > 0 ? 50 : this.#queue.waitMs(clock.monotonic());
         await pauseUnless(this.#queue.changed(), waitMs, signal);
-      } else await this.#reconcile(key);
+      } else await this.#reconcile(key, signal);
     }
   }
 
-  async #reconcile(key: string): Promise<void> {
+  async #reconcile(key: string, signal: AbortSignal): Promise<void> {
     const known = this.#resources.get(key);
     // It went, and its work with it.
     if (known === undefined) return;
@@ -146,6 +147,7 @@ class Session {
     try {
       const { verdict, changes, isStale } = await reconcileResource(kind, resource, {
         ...this.options,
+        signal,
         passwords: this.#passwords,
         authority: this.#authority,
         now: () => clock.now(),
@@ -161,6 +163,7 @@ class Session {
         this.#queue.failed(key, clock.monotonic());
       }
     } catch (error) {
+      if (signal.aborted) return;
       const action = 'look at the API server, and at the rights of the service account';
       logger.warn('A resource cannot be looked after', { action, object: key, error: String(error) });
       this.#queue.failed(key, clock.monotonic());

@@ -18,6 +18,8 @@ import type { SecretResource } from './user-secret.js';
 
 export interface ReconcileOptions extends CertificateOptions {
   readonly target: Target;
+  /** Aborted when this operator has lost the lease: it must not change the cluster any more. */
+  readonly signal: AbortSignal;
   /** Other resources that declare the same thing of the cluster, and are to stay. */
   readonly rivalsOf: (kind: Kind, resource: Resource) => readonly Resource[];
   /** Passwords that this process has set, by user: where they cannot be tried, others are new. */
@@ -108,7 +110,7 @@ async function bring(declaration: Declaration, resource: Resource, options: Reco
     const resetPasswords = value !== undefined && passwords.get(declaration.name) !== value;
     const { steps, refusals } = await planFor(target, resolved, { resetPasswords });
     if (refusals.length > 0) return refused('Refused', refusals.join('; '));
-    await carryOut(target, steps);
+    await carryOutWhileLeading(steps, options);
     if (value !== undefined) passwords.set(declaration.name, value);
     const { problem, note, shown } = await worksNow(target, declaration);
     const message = `the cluster is as declared${note === undefined ? '' : `; ${note}`}`;
@@ -120,16 +122,27 @@ async function bring(declaration: Declaration, resource: Resource, options: Reco
   }
 }
 
-async function remove(declaration: Declaration, { target, passwords }: ReconcileOptions): Promise<Reconciled> {
+async function remove(declaration: Declaration, options: ReconcileOptions): Promise<Reconciled> {
+  const { target, passwords } = options;
   try {
     // The policy Delete is the consent to lose the records.
     const { steps, refusals } = await planRemoval(target, declaration, { mayDeleteRecords: true });
     if (refusals.length > 0) return refused('Refused', refusals.join('; '));
-    await carryOut(target, steps);
+    await carryOutWhileLeading(steps, options);
     if (declaration.kind === 'User') passwords.delete(declaration.name);
     return { verdict: undefined, changes: steps.map(({ change }) => change) };
   } catch (error) {
     return failed(error);
+  }
+}
+
+async function carryOutWhileLeading(
+  steps: Parameters<typeof carryOut>[1],
+  { target, signal }: ReconcileOptions,
+): Promise<void> {
+  for (const step of steps) {
+    signal.throwIfAborted();
+    await carryOut(target, [step]);
   }
 }
 

@@ -4,6 +4,8 @@ import { performance } from 'node:perf_hooks';
 import type { Random } from '../random.js';
 import type { Clock, Timer, Timers } from '../time.js';
 
+export { usableProcessors } from './processors.js';
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),

@@ -1,9 +1,9 @@
 /** Which brokers a node starts as processes of their own, and with what: from its configuration. */
 import { readdirSync } from 'node:fs';
-import os from 'node:os';
 import { brokerConfig, logDirectories } from '@barnabas/broker';
 import type { Assignments, ConfigLayer } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
+import { usableProcessors } from '@barnabas/common/system';
 import { gatewayConfig } from '@barnabas/gateway';
 import type { Environment } from '@barnabas/rpc';
 import type { NodeConfig } from '../node-config.js';
@@ -30,7 +30,7 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   if (broker === undefined) return undefined;
   const folders = logDirectories(broker).flatMap(foldersIn);
   // A machine that has fewer processors now still has the logs of all its brokers.
-  const count = wanted === 'auto' ? Math.max(os.availableParallelism(), highestNumber(folders)) : wanted;
+  const count = wanted === 'auto' ? Math.max(usableProcessors(), highestNumber(folders)) : wanted;
   for (const id of brokersLeftOut(broker, count, folders)) {
     const action = `raise barnabas.brokers.per.machine, or run "barnabas brokers decommission ${id}" and delete its folder`;
     environment.logger.warn('A broker has logs on this machine and is not started', { action, nodeId: id });
