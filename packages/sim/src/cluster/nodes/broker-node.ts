@@ -41,6 +41,7 @@ export class BrokerNode extends RoleNode {
       config: { ...plan.brokerConfig, 'node.id': this.id, 'broker.rack': `rack-${this.id % 2}` },
       environment,
       connector,
+      ...(plant.objects && { objects: plant.objects }),
       openLogs: (options) => this.#openLogs(options, factory),
       coordinator: (options) => plant.coordinator?.(options, this.around) ?? options,
       observer: {
