@@ -50,6 +50,10 @@ tls:
     issuerRef: {}      # { kind: Issuer, name: my-ca }
     duration: 2160h
     renewBefore: 720h
+    # Names and addresses by which clients outside Kubernetes connect. Host names in the external-dns annotation of
+    # gateway.service and postgres.service are added automatically.
+    dnsNames: []
+    ipAddresses: []
   # none, requested or required: certificates of clients. Nodes always show theirs.
   clientAuth: none
   # HTTP has TLS with http.ssl.enable: true in config: the console, metrics, and probes, which never need a certificate.

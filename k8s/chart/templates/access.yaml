@@ -112,6 +112,16 @@ spec:
     - {{ printf "%s%s" (ternary "" "*." (eq .type "NodePort")) .domain | quote }}
     {{- end }}
     {{- end }}
+    {{- $external := .Values.tls.certManager.dnsNames | default list }}
+    {{- range $service := concat (list .Values.gateway.service) (ternary (list .Values.postgres.service) list .Values.postgres.enabled) }}
+    {{- $external = concat $external (get ($service.annotations | default dict) "external-dns.alpha.kubernetes.io/hostname" | nospace | splitList ",") }}
+    {{- end }}
+    {{- range $external | compact | uniq }}
+    - {{ trimSuffix "." . | quote }}
+    {{- end }}
+  {{- with .Values.tls.certManager.ipAddresses }}
+  ipAddresses: {{ toJson . }}
+  {{- end }}
 ---
 {{- end }}
 {{- if and (eq .Values.mode "cluster") .Values.networkPolicy.enabled }}

@@ -25,6 +25,16 @@ export const variants = {
       for (const { spec } of pods) assert.deepEqual(spec.securityContext, { fsGroupChangePolicy: 'OnRootMismatch' });
     },
   },
+  'external-names': {
+    values: [
+      ...['tls.enabled=true', 'tls.certManager.enabled=true', 'tls.certManager.issuerRef.name=ca'],
+      ...['tls.certManager.dnsNames[0]=*.example.org', 'tls.certManager.ipAddresses[0]=192.0.2.1'],
+      'gateway.service.annotations.external-dns\\.alpha\\.kubernetes\\.io/hostname=log.example.com',
+    ],
+    holds({ text }) {
+      assert.match(text, /- "\*\.example\.org"\n +- "log\.example\.com"\n +ipAddresses: \["192\.0\.2\.1"\]/);
+    },
+  },
   'own-users': {
     values: ['podSecurityContext.runAsUser=null', 'podSecurityContext.fsGroup=2000'],
     holds({ pods }) {
