@@ -271,8 +271,8 @@ describe('logs', () => {
       expect(results[0]?.error).toBeUndefined();
     }
     const log = broker.logs?.logs()[0];
-    // Ten records of a kilobyte came, four stay.
-    await until(() => (log?.sizeInBytes ?? Infinity) < 5_500, 'the log is compacted');
+    // Three of ten records of a kilobyte stay: the cleaner also closes the active segment after segment.ms.
+    await until(() => (log?.sizeInBytes ?? Infinity) < 4_000, 'the log is compacted');
     const start = { position: { $case: 'earliest' as const, earliest: true } };
     const request = v1.ConsumeRequest.create({ topic: 'table', start, stopAtEnd: true });
     const consumed = new Recorded(broker.log.consume(request));
@@ -280,8 +280,7 @@ describe('logs', () => {
     const seen = consumed.messages
       .flatMap(({ records }) => records)
       .map(({ offset, key, value }) => `${offset}:${String(key)}=${String(value).trim()}`);
-    // The last one is in the active segment, and so is not what supersedes 6.
-    expect(seen).toEqual(['6:k0=v6', '7:k1=v7', '8:k2=v8', '9:k0=v9']);
+    expect(seen).toEqual(['7:k1=v7', '8:k2=v8', '9:k0=v9']);
     const keyless = {
       $case: 'records' as const,
       records: { records: [v1.Record.create({ value: Buffer.from('x') })] },
