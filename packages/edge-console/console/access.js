@@ -1,6 +1,6 @@
 /** Users, access rules and quotas. */
-import { choice, confirmByName, dialog, field, labelled, numberOr } from './dialog.js';
-import { badge, button, count, element, heading, partOr, table } from './elements.js';
+import { choice, confirmByName, dialog, field, labelled } from './dialog.js';
+import { badge, button, bytes, count, element, heading, partOr, table } from './elements.js';
 import { ask, change } from './gateway.js';
 
 export async function accessPage(_, { signal, reload }) {
@@ -197,7 +197,11 @@ function quotaTable(all, after) {
         'Quotas',
         ({ quotas }) =>
           QUOTAS.filter(([key]) => quotas[key] !== undefined).map(([key, title]) =>
-            element('div', {}, `${title}: ${count(quotas[key])}`),
+            element(
+              'div',
+              {},
+              `${title}: ${key.endsWith('byte_rate') && quotas[key] >= 1024 ? `${bytes(quotas[key])} (${count(quotas[key])})` : count(quotas[key])}`,
+            ),
           ),
       ],
       [
@@ -249,7 +253,15 @@ function quotaDialog(one) {
     fields: [
       one === undefined && chosen,
       QUOTAS.map(([key, title]) =>
-        labelled(title, element('input', { name: key, type: 'number', min: 0, step: 'any', value: one?.quotas[key] })),
+        labelled(
+          title,
+          element('input', {
+            name: key,
+            type: 'text',
+            placeholder: key.endsWith('byte_rate') ? '10MB' : undefined,
+            value: one?.quotas[key],
+          }),
+        ),
       ),
     ],
     action: 'Save',
@@ -260,9 +272,9 @@ function quotaDialog(one) {
       });
       const entity = one?.entity ?? Object.fromEntries(named);
       const quotas = QUOTAS.flatMap(([key]) => {
-        const value = numberOr(given[key]);
+        const value = given[key].trim();
         // A field that was emptied takes its quota away.
-        if (value === undefined) return one?.quotas[key] === undefined ? [] : [[key, null]];
+        if (value === '') return one?.quotas[key] === undefined ? [] : [[key, null]];
         return [[key, value]];
       });
       if (quotas.length === 0) throw new Error('Give at least one quota.');

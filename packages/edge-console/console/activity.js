@@ -1,8 +1,9 @@
 /** What goes on: traffic, disks, the busiest topics, the groups that are furthest behind, and what has changed lately. */
 import { sparkline, timeChart } from './chart.js';
-import { button, bytes, count, duration, element, link, many, notice, partOr, time } from './elements.js';
+import { button, bytes, count, duration, element, link, many, notice, partOr } from './elements.js';
 import { ask } from './gateway.js';
 import { keepFresh } from './live.js';
+import { time, zone } from './times.js';
 
 const REFRESH_MS = 10_000;
 const SHORTEST_MS = 2 * 60_000;
@@ -190,7 +191,7 @@ function changeList({ shown, sinceMs }, now) {
         {},
         element(
           'time',
-          { datetime: new Date(change.atMs).toISOString(), title: `${time(change.atMs)} UTC` },
+          { datetime: new Date(change.atMs).toISOString(), title: `${time(change.atMs)} ${zone()}` },
           `${duration(now - change.atMs)} ago`,
         ),
         element('div', {}, subjectOf(change), ' ', change.text),

@@ -1,8 +1,9 @@
 /**
  * Lines over time. A chart stays in the page and is drawn again with newer values. A pointer, or the arrow keys, read
- * values off it. Values are null where nothing was measured; times are UTC, as everywhere in the console.
+ * values off it. Values are null where nothing was measured.
  */
 import { element, svg } from './elements.js';
+import { isLocalTime, time, zone } from './times.js';
 
 const HEIGHT = 150;
 const TOP = 8;
@@ -10,7 +11,7 @@ const AXIS = 20;
 const MINUTE = 60_000;
 const STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440].map((minutes) => minutes * MINUTE);
 
-export const clock = (at, withSeconds = false) => new Date(at).toISOString().slice(11, withSeconds ? 19 : 16);
+export const clock = (at, withSeconds = false) => time(at).slice(11, withSeconds ? 19 : 16);
 
 /**
  * `say(value)` gives a value with its unit. Each line is `{ name, kind, values }`; kinds are `in` and `out`, which colour it.
@@ -58,7 +59,7 @@ export function timeChart(title, say) {
         svg('text', { x: xOf(at, width), y: HEIGHT - 5, 'text-anchor': 'middle' }, clock(at)),
       ),
       // Beside the last time, where there is room.
-      svg('text', { x: width, y: HEIGHT - 5, 'text-anchor': 'end' }, isFree(width) && 'UTC'),
+      svg('text', { x: width, y: HEIGHT - 5, 'text-anchor': 'end' }, isFree(width) && zone()),
       values.length === 0 && svg('text', { x: width / 2, y: HEIGHT / 2, 'text-anchor': 'middle' }, 'No figures yet'),
       cursor,
     );
@@ -126,7 +127,7 @@ export function timeChart(title, say) {
       element(
         'span',
         { class: 'soft' },
-        `${clock(timeOf(pointed), data.intervalMs < MINUTE)} UTC${hereOf(timeOf(pointed))}`,
+        `${clock(timeOf(pointed), data.intervalMs < MINUTE)} ${zone()}${hereOf(timeOf(pointed))}`,
       ),
       ...known.map((line) =>
         element(
@@ -175,7 +176,7 @@ const fill = (place, ...children) => place.replaceChildren(...children.filter((c
 /** The same time as the visitor's clock shows it, where that is another. */
 function hereOf(at) {
   const here = new Date(at);
-  if (here.getTimezoneOffset() === 0) return '';
+  if (isLocalTime() || here.getTimezoneOffset() === 0) return '';
   return `, ${here.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' })} here`;
 }
 

@@ -76,9 +76,13 @@ function firstSteps() {
   );
 }
 
-function verdict(state, { topics, partitions }) {
+function verdict(state, { topics, ownPartitions }) {
   const said = judgement(state);
-  const facts = [many(state.brokers, 'broker'), link(many(topics, 'topic'), 'topics'), many(partitions, 'partition')];
+  const facts = [
+    many(state.brokers, 'broker'),
+    link(many(topics, 'topic'), 'topics'),
+    many(ownPartitions, 'partition'),
+  ];
   said.classList.add('health');
   said.append(
     element(

@@ -16,7 +16,16 @@ export function configTable(entries, save) {
   const sorted = [...entries].sort((one, other) => isSet(other) - isSet(one) || (one.key < other.key ? -1 : 1));
   const columns = [
     ['Key', ({ key }) => key, 'data', ({ key }) => key],
-    ['Value', ({ value, sensitive }) => (sensitive ? '(secret)' : value), 'data'],
+    [
+      'Value',
+      ({ value, sensitive, human }) =>
+        sensitive
+          ? '(secret)'
+          : human === undefined
+            ? value
+            : [human, element('span', { class: 'soft' }, ` (${value})`)],
+      'data',
+    ],
     ['Set for', (entry) => (isSet(entry) ? badge('info', SOURCES[entry.source] ?? entry.source) : 'default')],
     ['', (entry) => !entry.readOnly && button('Edit', () => edit(entry, save), 'small')],
   ];
@@ -31,6 +40,11 @@ export function configTable(entries, save) {
     return table(columns, shown, empty);
   };
   return filtered(sorted, ({ key }) => key, show, element('label', { class: 'check' }, all, 'Defaults too'));
+}
+
+function unitHint(key) {
+  if (/[._](ms|seconds|minutes|hours)$/.test(key)) return 'A number, or a duration such as 7d or 1h30m';
+  return /[._]bytes$/.test(key) ? 'A number, or a size such as 10MB or 1GiB' : undefined;
 }
 
 function edit({ key, value, sensitive, source, documentation }, save) {
@@ -48,7 +62,7 @@ function edit({ key, value, sensitive, source, documentation }, save) {
   return dialog({
     title: key,
     text: documentation,
-    fields: [area('Value', 'value', { value: sensitive ? '' : value, rows: 2 }), made],
+    fields: [area('Value', 'value', { value: sensitive ? '' : value, rows: 2, hint: unitHint(key) }), made],
     action: 'Save',
     send: (given) => save({ set: { [key]: given.value } }),
   });

@@ -5,19 +5,15 @@ import { ask, change } from './gateway.js';
 
 const KINDS = { RUNNING: 'good', PAUSED: 'warn', STOPPED: 'info', UNASSIGNED: 'warn' };
 const stateBadge = (state) => badge(KINDS[state] ?? 'bad', state.toLowerCase());
+/** The trace of a running task says what it is waiting for. */
+const isWaiting = ({ state, trace }) => state === 'RUNNING' && Boolean(trace);
+const taskBadge = (task) => (isWaiting(task) ? badge('warn', 'waiting') : stateBadge(task.state));
+const connectorBadge = ({ connector, tasks }) =>
+  connector.state === 'RUNNING' && tasks.some(isWaiting) ? badge('warn', 'waiting') : stateBadge(connector.state);
 
 export async function connectPage(_, { signal, reload }) {
-  const { connect } = await ask('me', {}, signal);
-  if (!connect) {
-    return [
-      heading('Connect'),
-      notice(
-        'info',
-        'This gateway knows no Connect workers. Set console.connect.url to their REST address, such as http://127.0.0.1:8083.',
-      ),
-    ];
-  }
-  const { connectors, plugins } = await ask('connectors', {}, signal);
+  const { absent, connectors, plugins } = await ask('connectors', {}, signal);
+  if (absent !== undefined) return [heading('Connect'), notice('info', absent)];
   const rows = Object.entries(connectors).map(([name, { info, status }]) => ({ name, info, status }));
   const failed = ({ tasks }) => tasks.filter(({ state }) => state === 'FAILED').length;
   const create = async () => {
@@ -28,7 +24,7 @@ export async function connectPage(_, { signal, reload }) {
     ['Connector', ({ name }) => link(name, 'connector', name), undefined, ({ name }) => name],
     ['Type', ({ info }) => info.type],
     ['Class', ({ info }) => info.config['connector.class'], 'data'],
-    ['State', ({ status }) => stateBadge(status.connector.state), undefined, ({ status }) => status.connector.state],
+    ['State', ({ status }) => connectorBadge(status), undefined, ({ status }) => status.connector.state],
     ['Tasks', ({ status }) => count(status.tasks.length), 'number', ({ status }) => status.tasks.length],
     [
       'Failed',
@@ -79,19 +75,23 @@ export async function connectorPage([name], { signal, reload }) {
       ],
     }),
     problem,
-    element('p', {}, stateBadge(status.connector.state), ` ${info.type}, on ${status.connector.worker_id}`),
+    element('p', {}, connectorBadge(status), ` ${info.type}, on ${status.connector.worker_id}`),
     element('h2', {}, 'Tasks'),
     table(
       [
         ['Task', ({ id }) => String(id), 'number'],
-        ['State', ({ state }) => stateBadge(state)],
+        ['State', taskBadge],
         ['Worker', ({ worker_id: worker }) => worker, 'data'],
         ['', ({ id }) => button('Restart', () => void act('restart-task', { name, task: id }), 'small')],
       ],
       status.tasks,
       'The connector has no tasks now.',
     ),
-    traces.map(({ id, trace }) => [element('h3', {}, `Error of task ${id}`), element('pre', {}, trace)]),
+    status.connector.trace && [element('h3', {}, 'Error of the connector'), element('pre', {}, status.connector.trace)],
+    traces.map((task) => [
+      element('h3', {}, isWaiting(task) ? `Task ${task.id} is waiting` : `Error of task ${task.id}`),
+      element('pre', {}, task.trace),
+    ]),
     element('h2', {}, 'Topics'),
     table(
       [['Topic', (topic) => link(topic, 'topic', topic)]],
@@ -131,7 +131,7 @@ function configDialog({ title, name, config = {}, plugins = [] }) {
       try {
         read = JSON.parse(given.config);
       } catch (error) {
-        throw new Error(`The configuration is no JSON: ${error.message}`);
+        throw new Error(`The configuration is not valid JSON: ${error.message}`);
       }
       const chosen = given.class === undefined ? {} : { 'connector.class': given.class };
       return change('set-connector', { name: connector, config: { ...chosen, ...read } });

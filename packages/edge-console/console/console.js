@@ -12,6 +12,7 @@ import { queuePage, queuesPage } from './queues.js';
 import { schemaPage, schemasPage } from './schemas.js';
 import { sqlPage } from './sql.js';
 import { streamsPage } from './streams.js';
+import { isLocalTime, setLocalTime } from './times.js';
 import { topicPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
 
@@ -173,5 +174,11 @@ document.querySelector('.skip').addEventListener('click', (event) => {
   // An address would be taken for a page.
   event.preventDefault();
   document.querySelector('#page :is(h1, a, button, input)')?.focus();
+});
+const localTime = document.getElementById('local-time');
+localTime.checked = isLocalTime();
+localTime.addEventListener('change', () => {
+  setLocalTime(localTime.checked);
+  void show();
 });
 start();

@@ -4,6 +4,7 @@
  * Invariant: what comes from the cluster becomes a text node or an attribute that runs nothing. Nothing here or in other
  * files of the console reads text as HTML; the page's Content-Security-Policy (Trusted Types) refuses it, too.
  */
+import { time } from './times.js';
 
 /** An attribute that is a function listens to the event of its name. Children that are undefined, null or false are left out. */
 export function element(name, attributes = {}, ...children) {
@@ -66,9 +67,9 @@ const ROWS = 200;
 
 /**
  * Columns are `[title, cell of a row, kind, value to sort by]`; kinds are `number` and `data`. Long tables show their
- * first rows, and the rest when asked to.
+ * first rows, and the rest when asked to. `onSort` receives the rows in their new order.
  */
-export function table(columns, rows, empty = 'There are none.') {
+export function table(columns, rows, empty = 'There are none.', onSort = () => {}) {
   if (rows.length === 0) return element('p', { class: 'empty' }, empty);
   const body = element('tbody');
   const place = element('div', { class: 'panel' });
@@ -100,6 +101,7 @@ export function table(columns, rows, empty = 'There are none.') {
       for (const other of heads) other.removeAttribute('aria-sort');
       head.setAttribute('aria-sort', isUp ? 'ascending' : 'descending');
       sorted = [...rows].sort((one, other) => compare(valueOf(one), valueOf(other)) * (isUp ? 1 : -1));
+      onSort(sorted);
       fill();
     };
     head.append(button(title, sort, 'sort'));
@@ -118,8 +120,12 @@ export function table(columns, rows, empty = 'There are none.') {
 }
 
 function compare(one, other) {
-  if (typeof one === 'string') return one.localeCompare(other);
-  return (one ?? -1) - (other ?? -1);
+  const [isUnknown, isOtherUnknown] = [one, other].map(
+    (value) => value === undefined || value === null || Number.isNaN(value),
+  );
+  if (isUnknown || isOtherUnknown) return isOtherUnknown - isUnknown;
+  if (typeof one === 'string') return one.localeCompare(other, 'en', { numeric: true });
+  return one < other ? -1 : Number(one > other);
 }
 
 /** What stands for a part of an answer: the part, or why the gateway does not give it. */
@@ -148,12 +154,6 @@ export function duration(ms) {
   if (seconds < 120) return `${seconds} s`;
   if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
   return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
-}
-
-export function time(ms) {
-  if (!(ms >= 0)) return '';
-  const date = new Date(ms);
-  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace('T', ' ').replace('Z', '');
 }
 
 /** A button that opens a list below it; Escape and a click elsewhere close it. `fill` makes the list when it opens. */

@@ -1,32 +1,77 @@
-/** Records as files: JSON lines, which `barnabas produce --format json` takes, and CSV. */
+/** Saves what a page shows as CSV or JSON Lines. */
 import { element, many, notice } from './elements.js';
 import { ask } from './gateway.js';
 import { base64Of, copy } from './record.js';
+import { isoTime } from './times.js';
 
-/** Of what is shown: `json` and `csv` are saved, `copy` copies JSON lines. Long values are fetched one by one. */
-export async function exportRecords(topic, records, kind, status) {
+const RECORD_COLUMNS = ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'];
+
+/**
+ * `csv` and `json` are saved, `copy` copies JSON Lines. CSV has a column for each of the shown `fields`. Values that the
+ * table has shortened are fetched whole.
+ */
+export async function exportRecords(topic, records, fields, kind, status) {
   const bar = element('progress', { max: records.length });
   status.replaceChildren(bar, 'Fetching long values…');
   try {
-    const lines = [];
+    const all = [];
     for (const record of [...records]) {
       const { partition, offset } = record;
-      const whole = isCut(record) ? await ask('record', { topic, partition, offset }) : record;
-      lines.push(kind === 'csv' ? csvLine(topic, whole) : jsonLine(topic, whole));
+      all.push(isCut(record) ? await ask('record', { topic, partition, offset }) : record);
       bar.value += 1;
     }
-    if (kind === 'copy') await copy(lines.join('\n'));
-    // Spreadsheets know by its first character that a file is UTF-8.
-    else if (kind === 'csv') save(`${topic}.csv`, 'text/csv', `\ufeff${[CSV_HEAD, ...lines].join('\r\n')}\r\n`);
-    else save(`${topic}.jsonl`, 'application/x-ndjson', lines.map((line) => `${line}\n`).join(''));
-    status.replaceChildren(`${many(records.length, 'record')} ${kind === 'copy' ? 'copied as JSON lines' : 'saved'}.`);
+    if (kind === 'csv') {
+      const titles = fields.map((name) => (RECORD_COLUMNS.includes(name) ? `value.${name}` : name));
+      saveCsv(topic, [[...RECORD_COLUMNS, ...titles], ...all.map((record) => csvRow(topic, record, fields))]);
+    } else {
+      const lines = all.map((record) => jsonLine(topic, record));
+      if (kind === 'copy') await copy(lines.join('\n'));
+      else saveJsonLines(topic, lines);
+    }
+    status.replaceChildren(`${many(all.length, 'record')} ${kind === 'copy' ? 'copied as JSON lines' : 'saved'}.`);
   } catch (error) {
     status.replaceChildren(notice('bad', error.message));
   }
 }
 
-const isCut = ({ key, value, headers, moreHeaders }) =>
-  moreHeaders !== undefined || [key, value, ...headers.map(([, cell]) => cell)].some((cell) => cell?.cut);
+/** The rows of an SQL result, whose cells are text or null. */
+export function exportResult(columns, rows, kind) {
+  if (kind === 'csv') {
+    saveCsv('result', [columns.map(({ name }) => name), ...rows]);
+    return;
+  }
+  const lineOf = (row) =>
+    columns.map(({ name, type }, at) => `${JSON.stringify(name)}:${jsonCell(row[at], type)}`).join(',');
+  saveJsonLines(
+    'result',
+    rows.map((row) => `{${lineOf(row)}}`),
+  );
+}
+
+/** Numbers and nested values arrive as JSON text. A string in a JSON column arrives without its quotes. */
+function jsonCell(text, type) {
+  if (text === null || ['VARCHAR', 'BYTES', 'TIMESTAMP'].includes(type)) return JSON.stringify(text);
+  try {
+    JSON.parse(text);
+    return text.replaceAll(/[\r\n]/g, ' ');
+  } catch {
+    return JSON.stringify(text);
+  }
+}
+
+const isCut = ({ key, value, headers, moreHeaders, fields = [] }) =>
+  moreHeaders !== undefined ||
+  fields.some(([, text]) => text.endsWith('…')) ||
+  [key, value, ...headers.map(([, cell]) => cell)].some((cell) => cell?.cut || cell?.decoded?.json.endsWith('…'));
+
+/** The byte order mark tells spreadsheets that the file is UTF-8. */
+function saveCsv(name, rows) {
+  save(`${name}.csv`, 'text/csv', `\ufeff${rows.map((row) => `${row.map(csvCell).join(',')}\r\n`).join('')}`);
+}
+
+function saveJsonLines(name, lines) {
+  save(`${name}.jsonl`, 'application/x-ndjson', lines.map((line) => `${line}\n`).join(''));
+}
 
 function save(name, type, text) {
   const address = URL.createObjectURL(new Blob([text], { type }));
@@ -34,8 +79,12 @@ function save(name, type, text) {
   setTimeout(() => URL.revokeObjectURL(address), 60_000);
 }
 
-const named = (name, cell) =>
-  cell === null || cell.text !== undefined ? { [name]: cell?.text ?? null } : { [`${name}Base64`]: base64Of(cell.hex) };
+/** The bytes, which `barnabas produce --format json` reads back, and beside them what the page shows. */
+function named(name, cell) {
+  if (cell === null) return { [name]: null };
+  const bytes = cell.text === undefined ? { [`${name}Base64`]: base64Of(cell.hex) } : { [name]: cell.text };
+  return cell.decoded === undefined ? bytes : { ...bytes, [`${name}Decoded`]: cell.decoded.json };
+}
 
 function jsonLine(topic, { partition, offset, timestamp, key, value, headers }) {
   return JSON.stringify({
@@ -49,21 +98,26 @@ function jsonLine(topic, { partition, offset, timestamp, key, value, headers }) 
   });
 }
 
-const CSV_HEAD = 'topic,partition,offset,timestamp,key,value,headers';
-
-function csvLine(topic, { partition, offset, timestamp, key, value, headers }) {
-  const textOf = (cell) => (cell === null ? '' : (cell.text ?? `0x${cell.hex}`));
+function csvRow(topic, { partition, offset, timestamp, key, value, headers, fields }, shownFields) {
+  const textOf = (cell) => (cell === null ? '' : (cell.decoded?.json ?? cell.text ?? `0x${cell.hex}`));
   const all = headers.map(([name, cell]) => `${name}=${textOf(cell)}`).join('; ');
-  return [topic, partition, offset, new Date(timestamp).toISOString(), textOf(key), textOf(value), all]
-    .map((cell) => csvCell(String(cell)))
-    .join(',');
+  const known = new Map(fields);
+  return [
+    topic,
+    partition,
+    offset,
+    isoTime(timestamp),
+    textOf(key),
+    textOf(value),
+    all,
+    ...shownFields.map((name) => known.get(name)),
+  ];
 }
 
-/**
- * Spreadsheets run a cell that begins like a formula, whatever quotes are around it: an apostrophe before it makes it
- * text. Plain numbers stay numbers.
- */
-function csvCell(text) {
-  const isFormula = /^\s*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n]/.test(text) && !/^[+-]?\d+(\.\d+)?$/.test(text);
+/** Spreadsheets run a cell that begins like a formula, even in quotes; an apostrophe makes it text. Numbers stay numbers. */
+function csvCell(cell) {
+  const text = String(cell ?? '');
+  const isFormula =
+    /^\s*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n]/.test(text) && !/^-\d+(\.\d+)?(e[+-]?\d+)?$/.test(text);
   return `"${(isFormula ? `'${text}` : text).replaceAll('"', '""')}"`;
 }

@@ -4,6 +4,7 @@ import { inAndOut, perSecond } from './activity.js';
 import { choice, confirmByName, dialog, field, numberOr } from './dialog.js';
 import { badge, button, cards, count, duration, element, filtered, heading, link, notice, table } from './elements.js';
 import { ask, change } from './gateway.js';
+import { TIME_EXAMPLES, typedTime, zone } from './times.js';
 
 const REFRESH_MS = 3_000;
 /** Groups whose lag is asked for at once. */
@@ -11,17 +12,11 @@ const LAGS = 200;
 
 export async function groupsPage(_, { signal }) {
   const groups = await ask('groups', {}, signal);
-  const lags = new Map();
   const columns = [
     ['Group', ({ groupId }) => link(groupId, 'group', groupId), undefined, ({ groupId }) => groupId],
     ['State', ({ state }) => groupState(state), undefined, ({ state }) => state],
     ['Members', ({ members }) => count(members), 'number', ({ members }) => members],
-    [
-      'Records behind',
-      ({ groupId, lag }) => lags.get(groupId) ?? (lag === undefined ? '…' : count(lag)),
-      'number',
-      ({ lag }) => lag,
-    ],
+    ['Records behind', ({ lag }) => (lag === undefined ? '…' : count(lag)), 'number', ({ lag }) => lag],
     ['', ({ verdict }) => verdict && element('span', { class: verdict.kind }, verdict.text)],
     ['Coordinator', ({ coordinatorId }) => String(coordinatorId), 'number wide'],
     ['Assigned by', ({ protocolType }) => (protocolType ? `members (${protocolType})` : 'coordinator'), 'wide'],
@@ -40,8 +35,12 @@ export async function groupsPage(_, { signal }) {
   const fillLags = async () => {
     const names = groups.slice(0, LAGS).map(({ groupId }) => groupId);
     const found = names.length === 0 ? {} : await ask('lags', { groups: JSON.stringify(names) }, signal);
-    for (const [name, lag] of Object.entries(found)) {
-      lags.set(name, count(lag));
+    for (const group of groups.filter(({ groupId }) => Object.hasOwn(found, groupId))) {
+      const lag = found[group.groupId];
+      // The verdict comes from an older sample, and must not contradict the current lag.
+      if ((lag === 0) !== (group.lag === 0))
+        group.verdict = lag === 0 ? { kind: 'good', text: 'up to date' } : undefined;
+      group.lag = lag;
     }
     fill();
   };
@@ -179,7 +178,7 @@ async function resetDialog(group) {
       field('Topic', 'topic', { placeholder: 'all that the group has read' }),
       field('Partition', 'partition', { type: 'number', min: 0, placeholder: 'all' }),
       choice('Go on at', 'to', TARGETS),
-      field('Time (UTC)', 'time', { type: 'datetime-local', step: 1 }),
+      field(`Time (${zone()})`, 'time', { placeholder: TIME_EXAMPLES }),
       field('Offset or number of records', 'number', { type: 'number' }),
     ],
     action: 'Preview',
@@ -216,7 +215,7 @@ async function resetDialog(group) {
 function targetOf(to, time, number) {
   if (to === 'time') {
     if (time === '') throw new Error('Choose a time.');
-    return { to, timestamp: Date.parse(`${time}Z`) };
+    return { to, timestamp: typedTime(time) };
   }
   if (to !== 'offset' && to !== 'shift') return { to };
   if (number === '') throw new Error('Give a number.');

@@ -6,6 +6,7 @@ import { ask, open } from './gateway.js';
 import { produceDialog } from './produce.js';
 import { copy } from './record.js';
 import { recordTable } from './records.js';
+import { TIME_EXAMPLES, linkedTime, typedTime, zone } from './times.js';
 
 const FIELDS = ['order', 'partition', 'offset', 'since', 'until', 'key', 'text', 'where', 'limit'];
 /** Those that most people need stand open, the others are a click away. */
@@ -33,7 +34,7 @@ export async function messagesPage([topic], { signal, query }) {
     },
     onField(name) {
       const { where } = form.elements;
-      const known = /^[^\s=!<>~:"]+$/.test(name) ? name : JSON.stringify(name);
+      const known = /^[\p{L}_][\p{L}\p{N}_.]*$/u.test(name) ? name : JSON.stringify(name);
       where.value = `${where.value === '' ? '' : `${where.value} and `}${known} = `;
       where.focus();
     },
@@ -53,6 +54,12 @@ export async function messagesPage([topic], { signal, query }) {
 
   form.addEventListener('submit', (event) => {
     event.preventDefault();
+    try {
+      for (const input of [form.elements.since, form.elements.until]) input.value = typedTime(input.value);
+    } catch (error) {
+      status.replaceChildren(notice('bad', error.message));
+      return;
+    }
     asked = Object.fromEntries(new FormData(form));
     remember();
     records.clear();
@@ -88,12 +95,11 @@ export async function messagesPage([topic], { signal, query }) {
       const bar = element('progress');
       const text = element('span', {}, 'Reading…');
       status.replaceChildren(bar, text);
-      const { since, until } = asked;
-      const times = { since: since && Date.parse(`${since}Z`), until: until && Date.parse(`${until}Z`) };
+      let missingFields = [];
       let progress = { read: 0, total: 0 };
       const said = () =>
         `${many(records.records.length, 'record')}; ${count(progress.read)} of ${count(progress.total)} offsets read.`;
-      for await (const news of newsOf({ ...asked, ...times, topic, next: placesText(from) }, stopped)) {
+      for await (const news of newsOf({ ...asked, topic, next: placesText(from) }, stopped)) {
         if (news.records !== undefined) records.add(news.records);
         if (news.progress !== undefined) {
           progress = news.progress;
@@ -103,11 +109,15 @@ export async function messagesPage([topic], { signal, query }) {
         }
         if (news.end !== undefined) {
           next = news.end.next;
+          missingFields = news.end.missingFields ?? [];
           if (from === undefined) newer = news.end.newer;
         }
       }
       more.hidden = Object.keys(next).length === 0;
       status.replaceChildren(said(), more.hidden ? ' That is all.' : '');
+      if (missingFields.length > 0) {
+        status.append(notice('warn', `No record that was read has the field ${missingFields.join(' or ')}.`));
+      }
       empty.hidden = records.records.length > 0;
       empty.textContent = progress.total === 0 ? 'There are no records here.' : 'No record matches.';
     });
@@ -129,7 +139,7 @@ export async function messagesPage([topic], { signal, query }) {
       }
     });
 
-  const save = (kind) => () => void exportRecords(topic, records.records, kind, status);
+  const save = (kind) => () => void exportRecords(topic, records.records, records.fields, kind, status);
   const copyLink = async () => {
     await copy(location.href);
     status.replaceChildren('The link to this view is copied: filters and columns are in it.');
@@ -167,6 +177,8 @@ const DEFAULTS = { order: 'newest', limit: '100' };
 function searchForm(partitions, query, actions) {
   const given = (name) => (FIELDS.includes(name) ? (query.get(name) ?? undefined) : undefined);
   const input = (title, name, type, more = {}) => field(title, name, { type, value: given(name), ...more });
+  const timeInput = (title, name) =>
+    input(title, name, 'text', { value: linkedTime(given(name)), placeholder: TIME_EXAMPLES });
   const every = Array.from({ length: partitions }, (_, partition) => [String(partition), String(partition)]);
   const orders = [
     ['newest', 'newest first'],
@@ -181,8 +193,8 @@ function searchForm(partitions, query, actions) {
       { class: 'first' },
       input('Contains', 'text', 'search', { placeholder: 'in key, value or headers' }),
       input('Fields', 'where', 'search', {
-        ...{ placeholder: 'city = praha and total > 100', autocomplete: 'off', spellcheck: 'false' },
-        title: 'FIELD = VALUE, also != ~ (contains) > >= < <=, joined by and',
+        ...{ placeholder: "city = 'Praha' and total > 100", autocomplete: 'off', spellcheck: 'false' },
+        title: 'An SQL condition. A value without quotes is compared ignoring case.',
       }),
       choice('Order', 'order', orders, given('order')),
       element('div', { class: 'actions' }, actions),
@@ -197,8 +209,8 @@ function searchForm(partitions, query, actions) {
         input('Key is', 'key', 'search', { placeholder: 'the whole key' }),
         choice('Partition', 'partition', [['', 'all'], ...every], given('partition')),
         input('From offset', 'offset', 'number', { min: 0 }),
-        input('From time (UTC)', 'since', 'datetime-local', { step: 1 }),
-        input('Until', 'until', 'datetime-local', { step: 1 }),
+        timeInput(`From time (${zone()})`, 'since'),
+        timeInput('Until', 'until'),
         choice('Records', 'limit', limits, given('limit')),
       ),
     ),

@@ -1,5 +1,7 @@
 /** A record as a whole, and keys and values in the forms in which people read them. */
-import { button, count, element, time } from './elements.js';
+import { button, bytes, element } from './elements.js';
+import { jsonView } from './json-view.js';
+import { time, zone } from './times.js';
 
 /** In a row of a table. */
 export function shortCell(cell) {
@@ -8,7 +10,7 @@ export function shortCell(cell) {
     return element('span', { class: 'short', title: `by schema ${cell.decoded.schema}` }, cell.decoded.json);
   }
   const text = cell.text ?? `0x${cell.hex}`;
-  return element('span', { class: 'short' }, cell.cut ? `${text}… (${count(cell.size)} bytes)` : text);
+  return element('span', { class: 'short' }, cell.cut ? `${text}… (${bytes(cell.size)})` : text);
 }
 
 /** `way`: who has read it. */
@@ -19,7 +21,7 @@ export function wholeRecord({ partition, offset, timestamp, key, value, headers 
     element(
       'p',
       { class: 'soft' },
-      `Partition ${partition}, offset ${offset}, ${time(timestamp)} UTC`,
+      `Partition ${partition}, offset ${offset}, ${time(timestamp)} ${zone()}`,
       button('Edit and produce', sendAgain, 'small'),
     ),
     way,
@@ -32,11 +34,11 @@ export function wholeRecord({ partition, offset, timestamp, key, value, headers 
 /** Text, laid out where it is JSON, or hexadecimal; the first that fits is shown. */
 function part(title, cell) {
   if (cell === null) return element('section', {}, element('h3', {}, title), element('pre', { class: 'soft' }, 'null'));
-  const json = cell.text === undefined ? undefined : laidOut(cell.text);
+  const json = cell.text === undefined ? undefined : jsonView(cell.text);
   const forms = [
     cell.decoded !== undefined && [
       `Schema ${cell.decoded.schema}`,
-      () => laidOut(cell.decoded.json) ?? cell.decoded.json,
+      () => jsonView(cell.decoded.json) ?? cell.decoded.json,
     ],
     json !== undefined && ['JSON', () => json],
     cell.text !== undefined && ['Text', () => cell.text],
@@ -46,7 +48,7 @@ function part(title, cell) {
   const place = element('pre', {}, forms[0][1]());
   const buttons = forms.map(([name, textOf], index) => {
     const made = button(name, () => {
-      place.textContent = textOf();
+      place.replaceChildren(textOf());
       for (const one of buttons) one.setAttribute('aria-pressed', String(one === made));
     });
     made.setAttribute('aria-pressed', String(index === 0));
@@ -56,20 +58,10 @@ function part(title, cell) {
   return element(
     'section',
     {},
-    element('h3', {}, title, element('span', { class: 'soft' }, ` ${count(cell.size)} bytes`)),
+    element('h3', {}, title, element('span', { class: 'soft' }, ` ${bytes(cell.size)}`)),
     element('div', { class: 'forms' }, buttons, copied),
     place,
   );
-}
-
-/** Undefined for what is no JSON, or would be changed: JavaScript does not hold numbers of more than 15 digits. */
-function laidOut(text) {
-  if (!/^\s*[[{]/.test(text) || /\d{16}/.test(text)) return undefined;
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return undefined;
-  }
 }
 
 const hexOf = (text) =>
@@ -77,10 +69,10 @@ const hexOf = (text) =>
 
 /** As hexdump -C has it: offset, 16 bytes, and what of them is text. */
 function hexLines(hex) {
-  const bytes = hex.match(/../g) ?? [];
+  const pairs = hex.match(/../g) ?? [];
   const lines = [];
-  for (let at = 0; at < bytes.length; at += 16) {
-    const line = bytes.slice(at, at + 16);
+  for (let at = 0; at < pairs.length; at += 16) {
+    const line = pairs.slice(at, at + 16);
     const text = line.map((byte) => {
       const code = Number.parseInt(byte, 16);
       return code >= 32 && code < 127 ? String.fromCharCode(code) : '.';
@@ -91,8 +83,8 @@ function hexLines(hex) {
 }
 
 export function base64Of(hex) {
-  const bytes = hex.match(/../g) ?? [];
-  return btoa(bytes.map((byte) => String.fromCharCode(Number.parseInt(byte, 16))).join(''));
+  const pairs = hex.match(/../g) ?? [];
+  return btoa(pairs.map((byte) => String.fromCharCode(Number.parseInt(byte, 16))).join(''));
 }
 
 /** Browsers give pages without TLS no clipboard, but let them copy what is selected. */

@@ -6,6 +6,7 @@ import { button, count, element, link, menu, notice, timeCell } from './elements
 import { ask } from './gateway.js';
 import { produceDialog } from './produce.js';
 import { shortCell, wholeRecord } from './record.js';
+import { zone } from './times.js';
 
 /** Of the fields, where nobody has chosen. */
 const AUTOMATIC = 5;
@@ -57,7 +58,7 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
     head.replaceChildren(
       title('Offset', 'number'),
       title('Partition', 'number wide'),
-      title('Time (UTC)'),
+      title(`Time (${zone()})`),
       title('Key'),
       ...shown.map((name) =>
         name === VALUE
@@ -151,6 +152,10 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
     ),
     get records() {
       return rows.map(({ record }) => record);
+    },
+    /** The fields that have a column. */
+    get fields() {
+      return shown.filter((name) => name !== VALUE);
     },
     clear() {
       rows.length = 0;

@@ -1,6 +1,7 @@
 /** Schemas of records: subjects, and the text of each version. */
 import { cards, count, element, filtered, heading, link, partOr, table } from './elements.js';
 import { ask } from './gateway.js';
+import { jsonView } from './json-view.js';
 
 export async function schemasPage(_, { signal }) {
   const subjects = await ask('schemas', {}, signal);
@@ -20,7 +21,7 @@ export async function schemaPage([subject, version], { signal }) {
     heading(subject, { within: link('Schemas', 'schemas') }),
     cards(['Version', String(shown.version)], ['Id', String(shown.id)], ['Type', shown.type]),
     partOr(settings, ({ compatibility }) => element('p', {}, `New versions must be compatible: ${compatibility}.`)),
-    element('pre', { class: 'panel' }, laidOut(shown)),
+    element('pre', { class: 'panel' }, jsonView(shown.text) ?? shown.text),
     shown.references.length > 0 && element('h2', {}, 'Refers to'),
     shown.references.length > 0 &&
       table(
@@ -39,9 +40,4 @@ export async function schemaPage([subject, version], { signal }) {
       [...versions].reverse(),
     ),
   ];
-}
-
-/** JavaScript does not hold numbers of more than 15 digits. */
-function laidOut({ type, text }) {
-  return type === 'PROTOBUF' || /\d{16}/.test(text) ? text : JSON.stringify(JSON.parse(text), null, 2);
 }

@@ -1,6 +1,7 @@
 /** Runs SQL. The statement stands in the page's address, so that it can be passed on; results do not. */
 import { area } from './dialog.js';
-import { button, element, heading, many, notice, table } from './elements.js';
+import { button, element, heading, many, menu, notice, table } from './elements.js';
+import { exportResult } from './export.js';
 import { change } from './gateway.js';
 
 const EXAMPLES = ['SHOW STREAMS', 'SHOW TABLES', 'SHOW QUERIES', 'SHOW FUNCTIONS'];
@@ -47,17 +48,36 @@ export async function sqlPage(_, { query }) {
   return [heading('SQL'), form, place];
 }
 
+const numberOf = (text) => (/^-?\d+$/.test(text) ? BigInt(text) : Number(text));
+
 function shown({ results, messages, isCut }) {
   return [
     ...results.flatMap(({ columns, rows }) => {
       const shape = columns.map(({ name, type }, at) => {
         const isNumber = ['INTEGER', 'BIGINT', 'DOUBLE'].includes(type);
-        const valueOf = (row) => (isNumber && row[at] !== null ? Number(row[at]) : (row[at] ?? ''));
+        const valueOf = (row) => (isNumber && row[at] !== null ? numberOf(row[at]) : row[at]);
         return [name, (row) => row[at] ?? element('i', {}, 'NULL'), isNumber ? 'number' : 'data', valueOf];
       });
-      return [element('p', {}, many(rows.length, 'row')), table(shape, rows, 'No row.')];
+      let sorted = rows;
+      const save = (title, kind) => button(title, () => exportResult(columns, sorted, kind));
+      return [
+        element(
+          'div',
+          { class: 'toolbar' },
+          element('p', { class: 'status' }, many(rows.length, 'row')),
+          rows.length > 0 && menu('Save', () => [save('CSV', 'csv'), save('JSON lines', 'json')]),
+        ),
+        table(shape, rows, 'No rows.', (reordered) => (sorted = reordered)),
+      ];
     }),
-    ...messages.map((text) => notice('good', text)),
-    ...(isCut ? [notice('warn', 'There may be more: the console shows 1,000 rows, or what comes in 12 seconds.')] : []),
+    ...messages.map((text) => notice(/may be incomplete|could not be read/.test(text) ? 'warn' : 'good', text)),
+    ...(isCut
+      ? [
+          notice(
+            'warn',
+            'The result may be incomplete: the console shows and saves at most 1,000 rows, and waits 12 seconds. For all rows, run barnabas sql --format csv.',
+          ),
+        ]
+      : []),
   ];
 }

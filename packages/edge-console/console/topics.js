@@ -20,6 +20,7 @@ import {
 import { ask, change } from './gateway.js';
 import { keepFresh } from './live.js';
 import { produceDialog } from './produce.js';
+import { shortCell } from './record.js';
 
 const REFRESH_MS = 10_000;
 const COUNTED_AT_ONCE = 20;
@@ -100,7 +101,7 @@ async function createTopic() {
       ]),
       area('Other settings', 'configs', {
         rows: 3,
-        placeholder: 'retention.ms=604800000',
+        placeholder: 'retention.ms=7d',
         hint: 'KEY=VALUE, one a line',
       }),
     ],
@@ -137,7 +138,7 @@ export async function topicPage([name], { signal, reload }) {
       ['In sync', `${partitions.filter(isInSync).length} of ${partitions.length}`],
     ),
     charts.element,
-    pileUp(partitions),
+    skew(name, partitions, signal),
     element('h2', {}, 'Partitions'),
     table(partitionColumns(name), partitions),
     element('h2', {}, 'Consumer groups'),
@@ -149,17 +150,38 @@ export async function topicPage([name], { signal, reload }) {
   ];
 }
 
-/** Says so where one partition has far more than its share. */
-function pileUp(partitions) {
+/** If one partition has far more than its share of the records: a notice, and the most frequent keys there. */
+function skew(topic, partitions, signal) {
   const records = partitions.map(({ logStartOffset, highWatermark }) => Math.max(0, highWatermark - logStartOffset));
   const all = records.reduce((sum, one) => sum + one, 0);
   const most = Math.max(...records);
-  if (partitions.length < 2 || all < 1_000 || most < (3 * all) / partitions.length) return undefined;
-  const share = Math.round((most / all) * 100);
-  return notice(
-    'info',
-    `Partition ${partitions[records.indexOf(most)].partition} has ${share} % of the records: some keys are far more frequent than others, and one consumer has to read them all.`,
+  const fair = 1 / partitions.length;
+  if (partitions.length < 2 || all < 1_000 || most / all < Math.min(3 * fair, (1 + fair) / 2)) return undefined;
+  const { partition } = partitions[records.indexOf(most)];
+  const place = element('div', {}, element('p', { class: 'soft' }, 'Counting keys…'));
+  ask('hot-keys', { topic, partition }, signal).then(
+    (found) => place.replaceChildren(...hotKeys(topic, partition, found)),
+    (error) => place.replaceChildren(notice('warn', `Cannot count the keys: ${error.message}`)),
   );
+  const text = `Partition ${partition} has ${Math.round((most / all) * 100)} % of the records, and one consumer of a group has to read all of them.`;
+  return [notice('info', text), element('h2', {}, 'Hottest keys'), place];
+}
+
+function hotKeys(topic, partition, { sampled, keys }) {
+  const keyCell = ({ key }) => {
+    if (!key?.text || key.cut) return shortCell(key);
+    const query = new URLSearchParams({ partition, key: key.text });
+    return element('a', { href: `#/messages/${encodeURIComponent(topic)}?${query}` }, key.text);
+  };
+  const columns = [
+    ['Key', keyCell, 'data'],
+    ['Records', ({ records }) => count(records), 'number'],
+    ['Share', ({ records }) => `${((records / sampled) * 100).toFixed(1)} %`, 'number'],
+  ];
+  return [
+    element('p', { class: 'soft' }, `In a sample of ${many(sampled, 'recent record')} of partition ${partition}.`),
+    table(columns, keys, 'The partition has no records now.'),
+  ];
 }
 
 function partitionColumns(topic) {
@@ -196,17 +218,14 @@ const lagging = (lags) =>
     .map(({ brokerId, lag }) => `${brokerId}: ${count(lag)}`)
     .join(', ');
 
-async function fillConsumers(place, { name, partitions }, signal) {
-  const ends = new Map(partitions.map(({ partition, highWatermark }) => [partition, highWatermark]));
+async function fillConsumers(place, { name }, signal) {
   try {
     const { groups, isComplete } = await ask('consumers', { topic: name }, signal);
-    const lagOf = ({ committed }) =>
-      committed.reduce((sum, [partition, offset]) => sum + Math.max(0, (ends.get(partition) ?? 0) - offset), 0);
     const columns = [
       ['Group', ({ groupId }) => link(groupId, 'group', groupId), undefined, ({ groupId }) => groupId],
       ['State', ({ state }) => state],
       ['Members', ({ members }) => count(members), 'number'],
-      ['Records behind', (group) => count(lagOf(group)), 'number', lagOf],
+      ['Records behind', ({ lag }) => count(lag), 'number', ({ lag }) => lag],
     ];
     place.replaceChildren(
       table(columns, groups, 'No group has committed offsets of this topic.'),

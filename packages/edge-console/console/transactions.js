@@ -1,7 +1,8 @@
 /** Transactions, and those that hang. */
 import { confirmByName, dialog, field } from './dialog.js';
-import { badge, button, count, element, filtered, heading, notice, table, time } from './elements.js';
+import { badge, button, count, element, filtered, heading, notice, table, duration } from './elements.js';
 import { ask, change } from './gateway.js';
+import { time, zone } from './times.js';
 
 export async function transactionsPage(_, { signal, reload }) {
   const all = await ask('transactions', {}, signal);
@@ -44,7 +45,7 @@ async function describe(id, reload) {
   const one = await ask('transaction', { id }).catch((error) => ({ error }));
   const isOpen = one.startedMs !== undefined;
   const text = isOpen
-    ? `Open since ${time(one.startedMs)} UTC; aborted by itself after ${count(one.timeoutMs)} ms.`
+    ? `Open since ${time(one.startedMs)} ${zone()}; it times out after ${duration(one.timeoutMs)}.`
     : 'Nothing is open.';
   const places = [
     ...(one.partitions ?? []).map(({ topic, partition }) => `${topic}-${partition}`),
@@ -80,7 +81,7 @@ function hangingParts({ topic, found }, reload) {
         ['Partition', ({ partition }) => String(partition), 'number'],
         ['Producer id', ({ producerId }) => String(producerId), 'number'],
         ['Open from offset', ({ transactionStartOffset }) => count(transactionStartOffset), 'number'],
-        ['Last record', ({ lastTimestampMs }) => time(lastTimestampMs)],
+        [`Last record (${zone()})`, ({ lastTimestampMs }) => time(lastTimestampMs)],
         ['', (one) => button('Abort', () => void abort(one), 'small')],
       ],
       found,

@@ -16,6 +16,8 @@ export interface ConnectWorkers {
   readonly url: string;
   /** USER:PASSWORD, if they ask for them. */
   readonly login: string | undefined;
+  /** The URL was not configured, so a worker there may belong to another cluster. */
+  readonly isDefault?: boolean;
 }
 
 /** The gateway as one caller sees it, for the time of one request. */
@@ -29,8 +31,7 @@ export interface CallerView {
   /** What has changed in the cluster, as this gateway has seen it: `permits` says what of it the caller may know. */
   readonly changes: Pick<RecentChanges, 'sinceMs' | 'all'>;
   readonly permits: Admitted['permits'];
-  /** undefined: the gateway knows none. */
-  readonly connect: ConnectWorkers | undefined;
+  readonly connect: ConnectWorkers;
   /** Throws once the credentials have ended: for what takes long. */
   check(): void;
   close(): Promise<void>;

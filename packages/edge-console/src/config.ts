@@ -15,7 +15,7 @@ export const consoleConfig = defineConfig(
     }),
     'console.connect.url': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'REST interface of Connect workers, such as http://127.0.0.1:8083, whose connectors the console shows. Node must trust the certificate of an https:// address: NODE_EXTRA_CA_CERTS.',
+      doc: 'REST URL of the Connect workers whose connectors the console shows. If it is not set, the console uses a worker of this cluster at http://127.0.0.1:8083. Node must trust the certificate of an https:// address: NODE_EXTRA_CA_CERTS.',
     }),
     'console.connect.basic.auth.user.info': key(password(), {
       default: null,

@@ -7,7 +7,8 @@ import { pages } from './api/connect.js';
 const LOGIN = 'admin:se:cret';
 const workers = createServer((request, response) => {
   const isKnown = request.headers.authorization === `Basic ${Buffer.from(LOGIN).toString('base64')}`;
-  response.writeHead(isKnown ? 200 : 401, { connection: 'close' }).end(isKnown ? `["${request.url}"]` : '');
+  const body = request.url === '/' ? '{"kafka_cluster_id":"ours"}' : `["${request.url}"]`;
+  response.writeHead(isKnown ? 200 : 401, { connection: 'close' }).end(isKnown ? body : '');
 });
 
 beforeAll(async () => {
@@ -16,10 +17,16 @@ beforeAll(async () => {
 });
 afterAll(() => workers.close());
 
-function connectors(login: string | undefined): unknown {
-  const admin = () => ({ listPartitionReassignments: () => Promise.resolve([]) });
+function connectors(login: string | undefined, clusterId?: string): unknown {
+  const admin = () => ({
+    listPartitionReassignments: () => Promise.resolve([]),
+    describeCluster: () => Promise.resolve({ clusterId }),
+  });
   const url = `http://127.0.0.1:${(workers.address() as AddressInfo).port}`;
-  const view = { client: { admin }, connect: { url, login } } as unknown as CallerView;
+  const view = {
+    client: { admin },
+    connect: { url, login, isDefault: clusterId !== undefined },
+  } as unknown as CallerView;
   return pages['connectors']?.(view, undefined as never);
 }
 
@@ -37,5 +44,12 @@ test.each([
   await expect(connectors(login)).rejects.toMatchObject({
     errorName: 'BROKER_NOT_AVAILABLE',
     message: expect.stringMatching(message),
+  });
+});
+
+test('a worker at the default URL is used only if it belongs to this cluster', async () => {
+  expect(await connectors(LOGIN, 'ours')).toHaveProperty('connectors');
+  expect(await connectors(LOGIN, 'another')).toEqual({
+    absent: expect.stringMatching(/not a Connect worker of this cluster.*console\.connect\.url/),
   });
 });

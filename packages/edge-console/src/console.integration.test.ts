@@ -238,7 +238,7 @@ test('changes what the caller may change, when the console’s own page asks', a
   expect(await change('nothing', {})).toMatchObject({ status: 404 });
 });
 
-test('resets groups, sets quotas, and knows no Connect without its address', async () => {
+test('resets groups, sets quotas, and requires permission for connectors', async () => {
   const offsets = { group: HTML, topic: 'open', partition: 0, target: { to: 'latest' }, execute: false };
   const planned = await change('reset-offsets', offsets);
   expect(planned.offsets).toEqual([{ topic: 'open', partition: 0, offset: 6 }]);
@@ -248,14 +248,11 @@ test('resets groups, sets quotas, and knows no Connect without its address', asy
   const lags = await json(`api/lags?groups=${encodeURIComponent(JSON.stringify([HTML]))}`, as('admin', 'a'));
   expect(lags).toEqual({ [HTML]: 4 });
 
-  await change('set-quotas', { entity: { user: HTML }, quotas: { producer_byte_rate: 5 } });
+  await change('set-quotas', { entity: { user: HTML }, quotas: { producer_byte_rate: '5kB' } });
   const { quotas } = await json('api/access', as('admin', 'a'));
-  expect(quotas.value).toEqual([{ entity: { user: HTML }, quotas: { producer_byte_rate: 5 } }]);
+  expect(quotas.value).toEqual([{ entity: { user: HTML }, quotas: { producer_byte_rate: 5_000 } }]);
   expect(await change('change-connector', { name: 'a', action: 'pause' }, as('ann', 'b'))).toMatchObject({
     status: 403,
-  });
-  expect(await change('change-connector', { name: 'a', action: 'pause' })).toMatchObject({
-    message: expect.stringContaining('console.connect.url'),
   });
 });
 

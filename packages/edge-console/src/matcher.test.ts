@@ -14,7 +14,7 @@ function record(value: string | Buffer, key = 'Ann-1', headers: Readonly<Record<
 }
 
 const finds = (filters: Partial<Filters>, given: v1.ConsumedRecord) =>
-  matcherOf({ key: undefined, text: undefined, where: undefined, ...filters }, none)(given);
+  matcherOf({ key: undefined, text: undefined, where: undefined, ...filters }, none, 0).matches(given);
 
 test.each([
   ['PRAHA', 'in praha'],
@@ -41,7 +41,7 @@ test('fields are those of the value, then the key and headers', () => {
   );
   expect(['key = x', 'header.other = shop', 'n > 7'].map(meets)).toEqual([false, false, false]);
   expect(finds({ where: 'key = ann-1' }, record('no JSON'))).toBe(true);
-  expect(() => finds({ where: 'nothing' }, given)).toThrow(/is no condition/);
+  expect(() => finds({ where: 'nothing' }, given)).toThrow(/is not a condition/);
 });
 
 test('values that are no JSON have no columns', () => {

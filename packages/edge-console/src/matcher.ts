@@ -1,9 +1,11 @@
 /** Whether a record is one that a search of the console looks for, and what of it can be columns. */
+import { MAX_NESTING, isJsonTooDeep } from '@barnabas/common/text';
 import { parseJson } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { fieldsOf, isMet, parseConditions, textsAt } from './conditions.js';
-import type { Condition } from './conditions.js';
+import { compileFilter } from '@barnabas/sql/filter';
+import type { Fields } from '@barnabas/sql/filter';
 import type { Decode } from './decoding.js';
+import { fieldsOf, valuesAt } from './fields.js';
 import type { ShownRecord } from './shapes.js';
 
 /** Undefined: whatever there is. */
@@ -12,7 +14,7 @@ export interface Filters {
   readonly key: string | undefined;
   /** Stands in the key, the value or a header, in whatever case. */
   readonly text: string | undefined;
-  /** Conditions on fields, as conditions.ts reads them. */
+  /** An SQL condition on the fields. */
   readonly where: string | undefined;
 }
 
@@ -20,10 +22,14 @@ export interface Filters {
 const MAX_PARSED_BYTES = 64 * 1024;
 
 /** The fields of a value that is JSON, for columns. */
-export function withFields(shown: ShownRecord, { value }: v1.ConsumedRecord): ShownRecord {
-  const decoded = shown.value?.decoded?.json;
+export function withFields(
+  shown: ShownRecord,
+  { value }: v1.ConsumedRecord,
+  decode?: Decode,
+  maxText?: number,
+): ShownRecord {
   if (value === undefined || value.length > MAX_PARSED_BYTES) return shown;
-  const fields = fieldsOf(jsonIn(decoded ?? value));
+  const fields = fieldsOf(jsonIn(decode?.(value)?.json ?? value), maxText);
   return fields.length === 0 ? shown : { ...shown, fields };
 }
 
@@ -32,7 +38,8 @@ function jsonIn(text: Buffer | string): unknown {
   const isObject = typeof text === 'string' ? /^\s*[{[]/.test(text) : BRACKETS.has(text.find((byte) => byte > 0x20));
   if (!isObject) return undefined;
   try {
-    return parseJson(text.toString());
+    const json = text.toString();
+    return json.length > 2 * MAX_NESTING && isJsonTooDeep(json) ? undefined : parseJson(json);
   } catch {
     return undefined;
   }
@@ -40,44 +47,61 @@ function jsonIn(text: Buffer | string): unknown {
 
 const BRACKETS = new Set<number | undefined>([0x7b, 0x5b]);
 
-/** Throws INVALID_REQUEST for conditions that are none. */
-export function matcherOf({ key, text, where }: Filters, decode: Decode): (record: v1.ConsumedRecord) => boolean {
-  const conditions = where === undefined ? [] : parseConditions(where);
+export interface Matcher {
+  readonly matches: (record: v1.ConsumedRecord) => boolean;
+  /** Fields of the condition that none of the records tested so far had: they may be misspelled. */
+  readonly missingFields: () => readonly string[];
+}
+
+/** Throws INVALID_REQUEST for a syntax error in the condition. */
+export function matcherOf({ key, text, where }: Filters, decode: Decode, nowMs: number): Matcher {
+  const filter = where === undefined || where.trim() === '' ? undefined : compileFilter(where, nowMs);
+  const missing = new Set(filter?.paths);
+  let isTested = false;
   const wholeKey = key === undefined ? undefined : Buffer.from(key);
-  const has = text === undefined ? undefined : finderOf(text);
-  return (record) => {
-    if (wholeKey !== undefined && record.key?.equals(wholeKey) !== true) return false;
-    if (has !== undefined && !has(record.value) && !has(record.key)) {
-      if (!record.headers.some((header) => has(header.value) || has(Buffer.from(header.key)))) return false;
-    }
-    return conditions.length === 0 || meets(record, conditions, decode);
+  const has = text === undefined ? undefined : finderOf(text, decode);
+  return {
+    missingFields: () => (isTested ? [...missing] : []),
+    matches: (record) => {
+      if (wholeKey !== undefined && record.key?.equals(wholeKey) !== true) return false;
+      if (has !== undefined && !has(record.value) && !has(record.key)) {
+        if (!record.headers.some((header) => has(header.value) || has(Buffer.from(header.key)))) return false;
+      }
+      if (filter === undefined) return true;
+      const fields = fieldsIn(record, decode);
+      isTested = true;
+      for (const path of missing) if (fields(path).length > 0) missing.delete(path);
+      return filter.matches(fields);
+    },
   };
 }
 
 /** Whether bytes have a text in them, ignoring case. Bytes are read one to a character where the text has no others. */
-function finderOf(text: string): (bytes: Buffer | undefined) => boolean {
+function finderOf(text: string, decode: Decode): (bytes: Buffer | undefined) => boolean {
   const isPlain = /^[\x20-\x7e]*$/.test(text);
   const pattern = new RegExp(text.replaceAll(/[$()*+./?[\\\]^{|}]/g, String.raw`\$&`), isPlain ? 'i' : 'iu');
-  return (bytes) => bytes !== undefined && pattern.test(bytes.toString(isPlain ? 'latin1' : 'utf8'));
+  return (bytes) =>
+    bytes !== undefined &&
+    (pattern.test(bytes.toString(isPlain ? 'latin1' : 'utf8')) || pattern.test(decode(bytes)?.json ?? ''));
 }
 
-function meets(record: v1.ConsumedRecord, conditions: readonly Condition[], decode: Decode): boolean {
+/** The fields of the value; failing that, `key`, `key.FIELD` and `header.NAME`. */
+function fieldsIn(record: v1.ConsumedRecord, decode: Decode): Fields {
   const parsed = new Map<Buffer | undefined, unknown>();
   const jsonOf = (bytes: Buffer | undefined): unknown => {
     if (bytes === undefined) return undefined;
     if (!parsed.has(bytes)) parsed.set(bytes, jsonIn(decode(bytes)?.json ?? bytes));
     return parsed.get(bytes);
   };
-  const textsOf = (field: string): readonly string[] => {
-    const texts = textsAt(jsonOf(record.value), field);
-    if (texts.length > 0) return texts;
+  return (field) => {
+    const values = valuesAt(jsonOf(record.value), field);
+    if (values.length > 0) return values;
     const [, place = '', path = ''] = /^(key|headers?)(?:\.(.*))?$/is.exec(field) ?? [];
     if (place === '') return [];
     if (place.toLowerCase() === 'key') {
-      return path === '' && record.key !== undefined ? [record.key.toString()] : textsAt(jsonOf(record.key), path);
+      return path === '' && record.key !== undefined ? [record.key.toString()] : valuesAt(jsonOf(record.key), path);
     }
     const named = record.headers.filter((header) => header.key.toLowerCase() === path.toLowerCase());
-    return named.map((header) => header.value?.toString() ?? 'null');
+    return named.map((header) => header.value?.toString() ?? null);
   };
-  return conditions.every((condition) => isMet(condition, textsOf));
 }

@@ -6,6 +6,7 @@
  * not told: some are secret.
  */
 import type { Clock } from '@barnabas/common';
+import { isSupportTopic } from '@barnabas/client/internals';
 import { isMadeByNodes } from '@barnabas/metadata';
 import type { BrokerImage, ImageChanges, MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 
@@ -66,7 +67,7 @@ export class RecentChanges implements MetadataPublisher {
   #topicsChanged({ changedTopics, removedTopics }: ImageChanges): void {
     const byText = new Map<string, string[]>();
     const add = (topic: string, text: string) => {
-      if (!isMadeByNodes(topic)) byText.set(text, [...(byText.get(text) ?? []), topic]);
+      if (!isMadeByNodes(topic) && !isSupportTopic(topic)) byText.set(text, [...(byText.get(text) ?? []), topic]);
     };
     for (const { name } of removedTopics.values()) add(name, 'deleted');
     for (const { topic, previous } of changedTopics) {
@@ -81,7 +82,13 @@ export class RecentChanges implements MetadataPublisher {
     for (const topic of changedTopicConfigs) {
       const before = base.topics.named(topic);
       // A topic that is new or gone is told of as such.
-      if (before === undefined || topics.named(topic)?.id !== before.id || isMadeByNodes(topic)) continue;
+      if (
+        before === undefined ||
+        topics.named(topic)?.id !== before.id ||
+        isMadeByNodes(topic) ||
+        isSupportTopic(topic)
+      )
+        continue;
       const now = configs.topics.get(topic);
       const all = changedKeys(base.configs.topics.get(topic), now).map((key) => {
         const value = now?.get(key);

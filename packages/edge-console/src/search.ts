@@ -43,7 +43,7 @@ export type SearchNews =
    * By partition, where to go on: `next` with this search, and empty when everything has been read; `newer` with what
    * is written from now on, the oldest first.
    */
-  | { readonly end: { readonly next: Places; readonly newer: Places } };
+  | { readonly end: { readonly next: Places; readonly newer: Places; readonly missingFields?: readonly string[] } };
 
 type Places = Readonly<Record<string, number>>;
 
@@ -73,7 +73,7 @@ export async function search(
   const ends = Object.fromEntries(cursors.map(({ partition, to }) => [partition, to]));
   const total = cursors.reduce((sum, { from, to }) => sum + to - from, 0);
   const decode = await decodingOfTopic(view.client, asked.topic);
-  const matches = matcherOf(asked, decode);
+  const { matches, missingFields } = matcherOf(asked, decode, clock.now());
   const isFilter = asked.key !== undefined || asked.text !== undefined || asked.where !== undefined;
   const sizes = new Map<Cursor, number>();
   let [read, wanted, toldAt, gaveAt] = [0, asked.limit, clock.monotonic(), clock.monotonic()];
@@ -111,7 +111,8 @@ export async function search(
   const newer = isNewest
     ? ends
     : Object.fromEntries(cursors.map((cursor) => [cursor.partition, next[cursor.partition] ?? cursor.to]));
-  tell({ end: { next, newer } });
+  const missing = missingFields();
+  tell({ end: { next, newer, ...(missing.length > 0 && { missingFields: missing }) } });
 }
 
 async function cursorsOf(client: BarnabasClient, asked: Search): Promise<Cursor[]> {
@@ -177,7 +178,7 @@ async function readWindow(view: CallerView, { topic, order }: Search, cursor: Cu
       isFull = true;
       return true;
     }
-    found.push(withFields(showRecord(record, PREVIEW, reading.decode), record));
+    found.push(withFields(showRecord(record, PREVIEW, reading.decode), record, reading.decode));
     if (found.length > reading.wanted) {
       found.shift();
       isFull = true;
@@ -208,7 +209,7 @@ interface Stretch {
 }
 
 /** Hands over the records of a partition from `from` on, until `isEnough`, the abortion, or the partition's end. */
-function readRecords(
+export function readRecords(
   { log }: CallerView,
   { topic, partition, from, to }: Stretch,
   isEnough: (record: v1.ConsumedRecord) => boolean,
@@ -227,8 +228,14 @@ function readRecords(
     stream.handle({
       onMessage({ records }) {
         if (isOver) return;
-        if (records.some(isEnough)) {
+        try {
+          isOver = records.some(isEnough);
+        } catch (error) {
+          // A filter can fail on a record, for example with an invalid regular expression.
           isOver = true;
+          reject(error as Error);
+        }
+        if (isOver) {
           stream.cancel();
           resolve();
           return;
@@ -265,5 +272,6 @@ export async function readOne(
   if (record === undefined) {
     throw new BarnabasError('OFFSET_OUT_OF_RANGE', `there is no record ${offset} in ${topic}-${partition}`);
   }
-  return showRecord(record, extent, await decodingOfRecord(view.client, record));
+  const decode = await decodingOfRecord(view.client, record);
+  return withFields(showRecord(record, extent, decode), record, decode, extent.characters);
 }

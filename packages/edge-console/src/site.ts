@@ -27,8 +27,7 @@ export interface ConsoleOptions {
   /** Host names that browsers may use, beside IP addresses and localhost. */
   readonly hosts: readonly string[];
   readonly changes: RecentChanges;
-  /** undefined: no connectors are shown. */
-  readonly connect: ConnectWorkers | undefined;
+  readonly connect: ConnectWorkers;
 }
 
 const ROOT = '/console';

@@ -35,6 +35,9 @@ const KNOWN = new Set([
   'keyBase64',
   'value',
   'valueBase64',
+  // The console's export has them beside the bytes.
+  'keyDecoded',
+  'valueDecoded',
   'headers',
 ]);
 const SHOWN_CHARACTERS = 60;

@@ -28,7 +28,8 @@ export interface Cluster {
   close(): Promise<void>;
 }
 
-export async function startCluster(bigRecords: number): Promise<Cluster> {
+/** `isHostile`: with names and values that try to break the page. */
+export async function startCluster(bigRecords: number, isHostile: boolean): Promise<Cluster> {
   const nodes = new Nodes({ productDefaults: true });
   const [connectPort = 0] = await reservePorts(1);
   const source = await nodes.start({ name: 'source', config: SMALL });
@@ -50,7 +51,7 @@ export async function startCluster(bigRecords: number): Promise<Cluster> {
   const broker = node.addresses.get('broker');
   const bootstrap = `${broker?.host}:${broker?.port}`;
   const client = nodes.client({ bootstrap });
-  await fill(client, bigRecords);
+  await fill(client, bigRecords, isHostile);
   await mirror(client, nodes.client(source), source);
   const traffic = startTraffic(client);
   const connect = await startConnect(bootstrap, connectPort);
@@ -67,7 +68,7 @@ export async function startCluster(bigRecords: number): Promise<Cluster> {
   };
 }
 
-async function fill(client: BarnabasClient, bigRecords: number): Promise<void> {
+async function fill(client: BarnabasClient, bigRecords: number, isHostile: boolean): Promise<void> {
   const admin = client.admin();
   await admin.createTopics([
     { name: 'orders', partitions: 6, configs: { 'retention.ms': '604800000' } },
@@ -87,8 +88,11 @@ async function fill(client: BarnabasClient, bigRecords: number): Promise<void> {
     });
     void producer.send({ topic: 'orders', key: `customer-${at % 40}`, value, headers: { source: 'shop' } });
   }
-  await producer.send({ topic: 'orders', key: HTML, value: HTML, headers: { [HTML]: HTML } });
-  await producer.send({ topic: 'orders', key: '=1+1', value: '@SUM(1)', headers: {} });
+  if (isHostile) {
+    await producer.send({ topic: 'orders', key: HTML, value: HTML, headers: { [HTML]: HTML } });
+    await producer.send({ topic: 'orders', key: '=1+1', value: '@SUM(1)', headers: {} });
+  }
+  await producer.flush();
   const sent: Promise<unknown>[] = [];
   for (let at = 0; at < bigRecords; at += 1) {
     sent.push(producer.send({ topic: BIG, value: `click ${at}` }));
@@ -96,7 +100,7 @@ async function fill(client: BarnabasClient, bigRecords: number): Promise<void> {
   }
   await Promise.all(sent);
 
-  for (const groupId of ['billing', HTML, ODD]) {
+  for (const groupId of isHostile ? ['billing', HTML, ODD] : ['billing']) {
     const partitions = Array.from({ length: 6 }, (_, partition) => ({ topic: 'orders', partition, offset: 5 }));
     await admin.alterGroupOffsets(groupId, partitions);
   }

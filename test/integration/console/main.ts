@@ -3,7 +3,7 @@
  *
  *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000] [--first-page-ms 1000]
  *
- * --screenshots writes those of docs/console.md. Exit: 0 all is well, 1 it is not; then a picture of the page is kept.
+ * --screenshots only renews those of docs/console.md. Exit: 0 all is well, 1 it is not; then a picture of the page is kept.
  */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util';
 import { startBrowser } from './browser.js';
 import { startCluster } from './cluster.js';
 import { Visitor } from './visitor.js';
-import { STEPS } from './steps.js';
+import { PICTURES, STEPS } from './steps.js';
 
 const IMAGES = path.join(__dirname, '../../../../docs/images');
 
@@ -27,12 +27,12 @@ async function main(): Promise<number> {
   });
   const browser = await startBrowser();
   const records = Number(values.records);
-  const cluster = await startCluster(records);
+  const cluster = await startCluster(values.screenshots ? 0 : records, !values.screenshots);
   const visitor = await Visitor.open(browser, cluster.url, values.screenshots ? IMAGES : undefined);
   const settings = { topics: Number(values.topics), records, firstPageMs: Number(values['first-page-ms']) };
   let failures = 0;
   try {
-    for (const [name, step] of Object.entries(STEPS)) {
+    for (const [name, step] of Object.entries(values.screenshots ? PICTURES : STEPS)) {
       const began = performance.now();
       try {
         await step({ visitor, browser, cluster, settings });

@@ -1,6 +1,5 @@
 /** What people do with the console, in order: each step finds what the one before it has left. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Browser } from 'playwright-core';
@@ -68,9 +67,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const { page } = visitor;
     await visitor.go('topics');
     await visitor.button('Create topic').click();
-    await visitor.send({ Name: 'made', Partitions: '2', 'Other settings': 'retention.ms=60000' }, 'Create');
+    await visitor.send({ Name: 'made', Partitions: '2', 'Other settings': 'retention.ms=1m' }, 'Create');
     await page.getByRole('heading', { name: 'made' }).waitFor();
-    await visitor.sees('60000');
+    await visitor.sees('1m (60000)');
     await visitor.button('Add partitions').click();
     await visitor.send({ 'Partitions in total': '3' }, 'Add');
     await visitor.sees('3 of 3');
@@ -84,7 +83,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await dialog.getByLabel('Value', { exact: true }).fill(HTML);
     await dialog.getByRole('button', { name: 'Save' }).click();
     await dialog.getByRole('alert').getByText(HTML).waitFor();
-    await visitor.send({ Value: '120000' }, 'Save');
+    await visitor.send({ Value: '2 minutes' }, 'Save');
     await visitor.sees('120000');
   },
 
@@ -122,15 +121,11 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const { page } = visitor;
     await visitor.go('messages/orders?limit=500&order=oldest');
     await page.getByText('That is all.').waitFor();
-    const saved = async (name: string) => {
-      if (!(await visitor.button(name).isVisible())) await page.getByText('Save', { exact: true }).click();
-      const [download] = await Promise.all([page.waitForEvent('download'), visitor.button(name).click()]);
-      return readFileSync(await download.path(), 'utf8');
-    };
-    const csv = await saved('CSV');
+    const csv = await visitor.save('CSV');
+    assert.match(csv, /"headers","order","city","items"\r\n/);
     assert.match(csv, /,"'=1\+1","'@SUM\(1\)",/);
     assert.equal(csv.split('\r\n').length, 244);
-    const lines = (await saved('JSON lines')).trimEnd().split('\n');
+    const lines = (await visitor.save('JSON lines')).trimEnd().split('\n');
     const found = lines.map((line) => JSON.parse(line) as { key: string }).filter(({ key }) => key === HTML);
     assert.deepEqual(
       found.map(({ key: _, ...rest }) => rest),
@@ -166,9 +161,49 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const titles = await other.page.getByRole('columnheader').allTextContents();
     assert.deepEqual(titles, ['Offset', 'Partition', 'Time (UTC)', 'Key', 'city', 'items']);
     await other.page.context().close();
+    await where.fill("(city = 'Wien' OR citty = 'Brno') AND order < 1010");
+    await visitor.button('Search').click();
+    await page.getByText(/^2 records;/).waitFor();
+    await visitor.sees('No record that was read has the field citty.');
     await where.fill('city');
     await visitor.button('Search').click();
-    await page.getByRole('alert').getByText('is no condition').waitFor();
+    await page.getByRole('alert').getByText('is not a condition').waitFor();
+  },
+
+  async 'folds JSON, and shows and reads local time'({ visitor, cluster }) {
+    const { page } = visitor;
+    await cluster.client.admin().createTopics([{ name: 'dated', configs: { 'retention.ms': '-1' } }]);
+    const value = '{"id":12345678901234567890,"tags":["first"]}';
+    await cluster.client.producer().send({ topic: 'dated', value, timestamp: Date.UTC(2026, 6, 1, 10) });
+    await visitor.go('messages/dated?since=2026-07-01T09:30');
+    await visitor.sees('10:00:00.000');
+    await page.locator('.opener').click();
+    await page.locator('.json-number').getByText('12345678901234567890').waitFor();
+    await visitor.button('Fold array').click();
+    await page.locator('.json-text').waitFor({ state: 'hidden' });
+    // The browser is in Prague. The link's time is still UTC, and typed times are local.
+    await page.getByLabel('Local time').check();
+    await visitor.sees('12:00:00.000');
+    assert.match(await visitor.save('CSV'), /2026-07-01T12:00:00.000\+02:00/);
+    for (const [since, found] of [
+      ['2026-07-01 12:30', /^0 records/],
+      ['2026-07-01 11:30', /^1 record/],
+      ['-1s', /^0 records/],
+    ] as const) {
+      await page.getByLabel('From time (local)').fill(since);
+      await visitor.button('Search').click();
+      await page.getByText(found).waitFor();
+    }
+    await page.getByLabel('Local time').uncheck();
+  },
+
+  async 'names the hottest keys of a skewed topic'({ visitor, cluster }) {
+    await cluster.client.admin().createTopics([{ name: 'skewed', partitions: 3 }]);
+    const producer = cluster.client.producer();
+    const keys = Array.from({ length: 1_200 }, (_, at) => (at % 10 === 0 ? `user-${at}` : 'crawler'));
+    await Promise.all(keys.map((key) => producer.send({ topic: 'skewed', key, value: 'x' })));
+    await visitor.go('topic/skewed');
+    await visitor.page.getByRole('row', { name: /^crawler 1,080 / }).waitFor();
   },
 
   async 'shows the progress of a search, and stops it'({ visitor, settings }) {
@@ -268,7 +303,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
       await page.getByRole('row', { name: new RegExp(`ann allow ${operation} `) }).waitFor();
     }
     await visitor.button('Set quota').click();
-    await visitor.send({ 'Client id': 'etl', 'Bytes written a second': '5000' }, 'Save');
+    await visitor.send({ 'Client id': 'etl', 'Bytes written a second': '5kB' }, 'Save');
     await visitor.sees('5,000');
     await visitor.go('transactions');
     await visitor.sees('payments-1');
@@ -282,6 +317,12 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.getByLabel('Statements').fill("SELECT count(*) AS n, '<b>text</b>' AS html FROM orders");
     await visitor.button('Run').click();
     await page.getByRole('cell', { name: '<b>text</b>', exact: true }).waitFor();
+    await page.getByLabel('Statements').fill("SELECT * FROM (VALUES (10, '=1+1'), (-9, NULL)) AS t (n, text)");
+    await visitor.button('Run').click();
+    await visitor.sees('2 rows');
+    await visitor.button('n').click();
+    assert.equal(await visitor.save('CSV'), '\ufeff"n","text"\r\n"-9",""\r\n"10","\'=1+1"\r\n');
+    assert.equal(await visitor.save('JSON lines'), '{"n":-9,"text":null}\n{"n":10,"text":"=1+1"}\n');
     await page.getByLabel('Statements').fill('SELECT nothing FROM orders');
     await visitor.button('Run').click();
     await page.getByRole('alert').waitFor();
@@ -330,19 +371,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
 
   async 'fits narrow windows, light and dark'({ visitor }) {
     const { page } = visitor;
-    await visitor.letChartsGrow();
-    await visitor.go('');
-    await visitor.picture('cluster');
     await visitor.go('group/billing');
     await page.locator('.why').getByText('No consumer is running').waitFor();
-    await visitor.go('group/receipts');
-    await visitor.picture('group');
-    await visitor.go('messages/orders?where=city+%3D+praha&limit=20');
-    await page.getByText(/20 records/).waitFor();
-    await page.locator('.opener').nth(1).click();
-    await page.getByText('"city": "Praha"').waitFor();
     await page.emulateMedia({ colorScheme: 'dark' });
-    await visitor.picture('messages');
     for (const width of [820, 390]) {
       await page.setViewportSize({ width, height: 800 });
       for (const place of PAGES) {
@@ -369,5 +400,26 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const [, , , middle = 0] = [...times].sort((one, other) => one - other);
     console.log(`    first page with ${settings.topics} topics: ${times.join(', ')} ms`);
     assert.ok(middle < settings.firstPageMs, `the first page took ${middle} ms`);
+  },
+};
+
+/** The screenshots of docs/console.md. They get a cluster of their own, without the hostile names and leftovers of STEPS. */
+export const PICTURES: Readonly<Record<string, Step>> = {
+  async 'takes the screenshots'({ visitor, cluster }) {
+    const { page } = visitor;
+    await page.goto(cluster.url);
+    await visitor.signIn('admin', PASSWORDS.admin);
+    await visitor.letChartsGrow();
+    await page.reload();
+    await visitor.sees('Healthy');
+    await visitor.picture('cluster');
+    await visitor.go('group/receipts');
+    await visitor.picture('group');
+    await visitor.go(`messages/orders?${new URLSearchParams({ where: "city = 'Praha'", limit: '20' }).toString()}`);
+    await page.getByText(/20 records/).waitFor();
+    await page.locator('.opener').first().click();
+    await page.getByText('"city": "Praha"').waitFor();
+    await page.emulateMedia({ colorScheme: 'dark' });
+    await visitor.picture('messages');
   },
 };

@@ -3,7 +3,7 @@
  * of the page and a broken Content-Security-Policy are kept, and fail the next `check`.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Browser, Locator, Page } from 'playwright-core';
 
@@ -30,7 +30,12 @@ export class Visitor {
   }
 
   static async open(browser: Browser, url: string, images?: string): Promise<Visitor> {
-    const context = await browser.newContext({ viewport: WIDE, colorScheme: 'light', acceptDownloads: true });
+    const context = await browser.newContext({
+      viewport: WIDE,
+      colorScheme: 'light',
+      acceptDownloads: true,
+      timezoneId: 'Europe/Prague',
+    });
     const page = await context.newPage();
     page.setDefaultTimeout(30_000);
     if (images !== undefined) mkdirSync(images, { recursive: true });
@@ -67,6 +72,13 @@ export class Visitor {
     }
     await dialog.getByRole('button', { name: action, exact: true }).click();
     await dialog.waitFor({ state: 'detached' });
+  }
+
+  /** The content of the file that an entry of the Save menu downloads. */
+  async save(name: string): Promise<string> {
+    if (!(await this.button(name).isVisible())) await this.page.getByText('Save', { exact: true }).click();
+    const [download] = await Promise.all([this.page.waitForEvent('download'), this.button(name).click()]);
+    return readFileSync(await download.path(), 'utf8');
   }
 
   async sees(text: string): Promise<void> {

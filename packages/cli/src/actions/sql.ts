@@ -186,8 +186,9 @@ class RowView {
     else this.#show(this.#columns.map(({ name }) => (key[name] === null ? '(gone)' : shown(key[name]))));
   }
 
+  /** A message ends the result before it. */
   say(message: string): void {
-    this.#flush();
+    this.end();
     if (this.context.json) this.context.output.json({ message });
     else this.context.output.line(plain(message));
     this.#pushSoon();

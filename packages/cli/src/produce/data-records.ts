@@ -10,7 +10,17 @@ import { CliError } from '../errors.js';
 import type { RecordSource, Take } from './record-source.js';
 
 const MAX_REPORTED = 20;
-const ENVELOPE_FIELDS = new Set(['topic', 'partition', 'offset', 'timestamp', 'key', 'keyBase64', 'headers']);
+const ENVELOPE_FIELDS = new Set([
+  'topic',
+  'partition',
+  'offset',
+  'timestamp',
+  'key',
+  'keyBase64',
+  'keyDecoded',
+  'valueDecoded',
+  'headers',
+]);
 
 export class DataRecords implements RecordSource {
   line = 0;

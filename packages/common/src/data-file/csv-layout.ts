@@ -14,6 +14,8 @@ const COMMENT = /^(?:#[ #]|\/\/)/;
 const YEAR = /^(?:19|20)\d\d$/;
 const DATE = /^\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}\b/;
 const MAX_COLUMNS = 20_000;
+/** If at least this many rows, and a quarter of all, are short, that is the file's style and not damage. */
+const MIN_SHORT_ROWS = 3;
 const MAX_LISTED = 12;
 
 export interface DetectedLayout {
@@ -75,8 +77,20 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   }
   const columns = namesOf(givenNames ?? usedCells(header?.cells ?? [], data), notes);
   const styles = stylesOf(columns, data, { ...options, delimiter }, notes);
+  const short = data.filter(({ cells }) => cells.length > 1 && cells.length < columns.length);
+  const hasShortRows = short.length >= MIN_SHORT_ROWS && short.length * 4 >= data.length && short.length < data.length;
+  if (hasShortRows) {
+    notes.push(
+      `many rows have fewer fields than the header, first on line ${(short[0]?.first ?? 0) + 1}; their last columns are null`,
+    );
+  }
   const dataStart = header === undefined ? skipped : header.last + 1;
-  return { layout: { delimiter, columns, styles }, dataStart, header: header?.cells, notes };
+  return {
+    layout: { delimiter, columns, styles, ...(hasShortRows && { hasShortRows }) },
+    dataStart,
+    header: header?.cells,
+    notes,
+  };
 }
 
 /** Whether a cell is unlikely to be a column name. */

@@ -159,9 +159,10 @@ class Table {
   problemOf({ cells, problem }: Row, line: number): string | undefined {
     if (problem === 'unclosed-quote') return `line ${line} has a quote that is not closed`;
     if (problem !== undefined) return `line ${line} has text after a closing quote: write a quote inside a field as ""`;
-    const { columns, delimiter } = this.layout;
+    const { columns, delimiter, hasShortRows = false } = this.layout;
     const filled = filledLength(cells);
-    if (filled === 0 || (cells.length >= columns.length && filled <= columns.length)) return undefined;
+    if (filled === 0 || (cells.length >= (hasShortRows ? 2 : columns.length) && filled <= columns.length))
+      return undefined;
     const count = filled > columns.length ? filled : cells.length;
     const remedy = count > columns.length ? `; put quotes around a field that contains ${quoted(delimiter)}` : '';
     return `line ${line} has ${count} ${count === 1 ? 'field' : 'fields'} instead of ${columns.length}: ${quoted(cells.join(delimiter))}${remedy}`;

@@ -128,6 +128,15 @@ test.each<[string | Buffer, RegExp]>([
   ],
 ])('%j is rejected', (input, message) => expect(() => read(input)).toThrow(message));
 
+test('a file that habitually omits its last empty fields loads, with a note', () => {
+  const { records, notes } = read('a,b,c\n1,x\n2,y\n3,z\n4,w,5\n');
+  expect([records.length, records[0], notes]).toEqual([
+    4,
+    '{"a":1,"b":"x","c":null}',
+    expect.stringMatching(/fewer fields.*line 2/),
+  ]);
+});
+
 test('options override what is detected', () => {
   expect(read('007:x\n', { delimiter: ':', columns: ['id', 'v'], keyField: 'ID' })).toMatchObject({
     records: ['{"id":"007","v":"x"}'],

@@ -50,6 +50,8 @@ export interface CsvLayout {
   readonly delimiter: string;
   readonly columns: readonly string[];
   readonly styles: readonly ColumnStyle[];
+  /** The file's writer omits empty fields at the end of a row, so a short row is not an error. */
+  readonly hasShortRows?: boolean;
 }
 
 /** The state that a reader needs to resume in the middle of a file. It is JSON, so that callers can store it. */

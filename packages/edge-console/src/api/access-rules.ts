@@ -2,6 +2,8 @@
 import { ruleKey } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential, SCRAM_MECHANISMS } from '@barnabas/rpc';
+import { typedValues } from '@barnabas/common/text';
+import { BarnabasError } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { CallerView } from '../access.js';
 import { change, part } from '../pages.js';
@@ -62,9 +64,9 @@ export const changes: Readonly<Record<string, Change>> = {
   'set-quotas': change(
     z.strictObject({
       entity: z.strictObject({ user: name, clientId: name, ip: name }),
-      quotas: z.record(text, z.number().nullable()),
+      quotas: z.record(text, z.union([z.number(), z.string()]).nullable()),
     }),
-    ({ client }, given) => client.admin().alterClientQuotas([given]),
+    ({ client }, given) => client.admin().alterClientQuotas([{ ...given, quotas: quotaNumbers(given.quotas) }]),
   ),
 };
 
@@ -87,4 +89,17 @@ function usersOf(client: Client, names: readonly string[]) {
       mechanisms: user.credentials.map(({ mechanism }) => mechanism),
     }));
   });
+}
+
+/** Byte rates may have units, as on the command line. */
+function quotaNumbers(quotas: Readonly<Record<string, number | string | null>>): Record<string, number | null> {
+  const numbers = Object.entries(typedValues(quotas)).map(([key, value]) => {
+    if (typeof value !== 'string') return [key, value] as const;
+    if (value.trim() !== '' && Number.isFinite(Number(value))) return [key, Number(value)] as const;
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `${key} must be a number, or a size such as 10MB for a byte rate, not ${JSON.stringify(value)}`,
+    );
+  });
+  return Object.fromEntries(numbers);
 }

@@ -3,6 +3,7 @@
  * and what has changed. Brokers keep the figures (HistoryService), so there is something to see when the page opens.
  */
 import { paceVerdict } from '@barnabas/client';
+import { supportTopicsAmong } from '@barnabas/client/internals';
 import { isMadeByNodes } from '@barnabas/metadata';
 import { CLUSTER_NAME, errorFromProto, v1 } from '@barnabas/protocol';
 import type { CallerView } from '../access.js';
@@ -128,9 +129,10 @@ export async function topicPaces(view: Pick<CallerView, 'history'>, now: number)
 
 async function busiestTopics(view: CallerView, sinceMs: number, now: number) {
   const paces = await topicPaces(view, now);
+  const support = await supportTopicsAmong(view.client.admin(), [...paces.keys()]);
   const names = [...paces]
-    .filter(([topic, { bytes, bytesOut }]) => !isMadeByNodes(topic) && bytes + bytesOut > 0)
-    .sort(([, one], [, other]) => other.bytes + other.bytesOut - one.bytes - one.bytesOut)
+    .filter(([topic, { bytes, bytesOut }]) => !isMadeByNodes(topic) && !support.has(topic) && bytes + bytesOut > 0)
+    .sort(([, one], [, other]) => other.records - one.records || other.bytesOut - one.bytesOut)
     .slice(0, SHOWN)
     .map(([topic]) => topic);
   if (names.length === 0) return [];

@@ -1,13 +1,14 @@
 /** The cluster as a whole, its brokers and controllers, and its links to other clusters. */
 import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, TopicDescription } from '@barnabas/client';
+import { supportTopicsAmong } from '@barnabas/client/internals';
 import { z } from 'zod';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { configChange, configsOf } from './configs.js';
 
 export const pages: Readonly<Record<string, Page>> = {
-  me: async ({ principal, isSignedIn, connect }) => ({ principal, isSignedIn, connect: connect !== undefined }),
+  me: async ({ principal, isSignedIn, connect }) => ({ principal, isSignedIn, connect: connect.isDefault !== true }),
   overview: ({ client }) => overview(client.admin()),
   broker: async ({ client }, parameters) => configsOf(client.admin(), 'broker', String(parameters.integer('id'))),
   'all-brokers': async ({ client }) => configsOf(client.admin(), 'broker', ''),
@@ -48,6 +49,11 @@ async function overview(admin: Admin) {
     offlineOf(admin),
   ]);
   const partitions = topics.flatMap((one) => one.partitions);
+  const support = await supportTopicsAmong(
+    admin,
+    topics.map(({ name }) => name),
+  );
+  const own = topics.filter(({ name, internal }) => !internal && !support.has(name));
   const brokers = new Map(cluster.brokers.map(({ id }) => [id, { leads: 0, replicas: 0, outOfSync: 0 }]));
   for (const { leader, replicas, isr } of partitions) {
     const leading = brokers.get(leader);
@@ -65,8 +71,9 @@ async function overview(admin: Admin) {
     brokers: cluster.brokers.map((broker) => ({ ...broker, ...brokers.get(broker.id) })),
     controllers: cluster.controllers,
     quorum,
-    topics: topics.filter(({ internal }) => !internal).length,
+    topics: own.length,
     partitions: partitions.length,
+    ownPartitions: own.reduce((sum, one) => sum + one.partitions.length, 0),
     notPreferred: partitions.filter(({ leader, replicas }) => leader >= 0 && leader !== replicas[0]).length,
     ...health(topics, offline),
   };

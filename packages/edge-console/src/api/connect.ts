@@ -15,6 +15,8 @@ const TIMEOUT_MS = 10_000;
 export const pages: Readonly<Record<string, Page>> = {
   connectors: async (view) => {
     await mayDescribe(view);
+    const absent = await whyAbsent(view);
+    if (absent !== undefined) return { absent };
     const [connectors, plugins] = await Promise.all([
       call(view, 'GET', 'connectors?expand=status&expand=info'),
       call(view, 'GET', 'connector-plugins'),
@@ -23,6 +25,7 @@ export const pages: Readonly<Record<string, Page>> = {
   },
   connector: async (view, parameters) => {
     await mayDescribe(view);
+    await checkWorker(view);
     const path = pathOf(parameters.text('name'));
     const [info, status, topics] = await Promise.all([
       call(view, 'GET', path),
@@ -61,12 +64,35 @@ const pathOf = (connector: string) => `connectors/${encodeURIComponent(connector
 
 /** Calls that change nothing, and need the right: without it they are refused. */
 const mayDescribe = ({ client }: CallerView) => client.admin().listPartitionReassignments();
-const mayAlter = ({ client }: CallerView) => client.admin().alterPartitionReassignments([]);
+async function mayAlter(view: CallerView): Promise<void> {
+  await view.client.admin().alterPartitionReassignments([]);
+  await checkWorker(view);
+}
+
+/** Without a configured URL: why no worker of this cluster is on the default port. */
+async function whyAbsent(view: CallerView): Promise<string | undefined> {
+  const { url, isDefault = false } = view.connect;
+  if (!isDefault) return undefined;
+  const remedy = 'Start one with "barnabas connect start", or set console.connect.url to the REST URL of your workers.';
+  let found: { readonly kafka_cluster_id?: unknown };
+  try {
+    found = (await call(view, 'GET', '')) as typeof found;
+  } catch (error) {
+    const { message } = error as Error;
+    return message.includes('console.connect.basic') ? message : `No Connect worker was found at ${url}. ${remedy}`;
+  }
+  const { clusterId } = await view.client.admin().describeCluster();
+  return found.kafka_cluster_id === clusterId
+    ? undefined
+    : `The server at ${url} is not a Connect worker of this cluster. ${remedy}`;
+}
+
+async function checkWorker(view: CallerView): Promise<void> {
+  const absent = await whyAbsent(view);
+  if (absent !== undefined) throw new BarnabasError('INVALID_REQUEST', absent);
+}
 
 async function call({ connect }: CallerView, method: string, path: string, body?: unknown): Promise<unknown> {
-  if (connect === undefined) {
-    throw new BarnabasError('INVALID_REQUEST', 'this gateway knows no Connect workers: set console.connect.url');
-  }
   const { url, login } = connect;
   let response: Response;
   try {

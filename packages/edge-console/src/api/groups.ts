@@ -1,6 +1,7 @@
 /** Consumer groups with their lag, resets of their offsets, and the streams applications among them. */
 import { paceVerdict, whyBehind } from '@barnabas/client';
 import type { Admin, OffsetSpec } from '@barnabas/client';
+import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { CallerView } from '../access.js';
@@ -25,10 +26,14 @@ export const pages: Readonly<Record<string, Page>> = {
 
 const groupId = z.string().min(1);
 const partitionOf = z.strictObject({ topic: z.string().min(1), partition: z.int().min(0) });
+const typedTime = z
+  .string()
+  .transform((text) => parseMoment(text.trim(), Date.now()))
+  .pipe(z.number({ error: `must be a time: ${TIME_FORMS}, or -1h30m for that long ago` }));
 const target = z.discriminatedUnion('to', [
   z.strictObject({ to: z.enum(['earliest', 'latest']) }),
   z.strictObject({ to: z.literal('offset'), offset: z.int().min(0) }),
-  z.strictObject({ to: z.literal('time'), timestamp: z.int().min(0) }),
+  z.strictObject({ to: z.literal('time'), timestamp: z.union([z.int().min(0), typedTime]) }),
   z.strictObject({ to: z.literal('shift'), by: z.int() }),
 ]);
 type Target = z.infer<typeof target>;

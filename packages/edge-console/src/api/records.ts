@@ -1,17 +1,46 @@
 /** Single records: one shown as a whole, and one written by hand. */
+import { createHash } from 'node:crypto';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
+import type { CallerView } from '../access.js';
 import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
-import { readOne } from '../search.js';
-import { WHOLE } from '../shapes.js';
+import { readOne, readRecords } from '../search.js';
+import { PREVIEW, WHOLE, showBytes } from '../shapes.js';
+import type { Cell } from '../shapes.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   record: (view, parameters) => {
     const place = { topic: parameters.text('topic'), partition: parameters.integer('partition') };
     return readOne(view, { ...place, offset: parameters.integer('offset') }, WHOLE);
   },
+  'hot-keys': (view, parameters) => hotKeys(view, parameters.text('topic'), parameters.integer('partition')),
 };
+
+const SAMPLED_RECORDS = 5_000;
+const SAMPLED_BYTES = 32 * 1024 * 1024;
+const HOT_KEYS = 10;
+
+/** The most frequent keys among the newest records of a partition. */
+async function hotKeys(view: CallerView, topic: string, partition: number) {
+  const specs = ['earliest', 'latest'] as const;
+  const [start, end] = await view.client.admin().listOffsets(specs.map((spec) => ({ topic, partition, spec })));
+  const to = end?.offset ?? 0;
+  const from = Math.max(start?.offset ?? 0, to - SAMPLED_RECORDS);
+  const counts = new Map<string, { readonly key: Cell; records: number }>();
+  let [sampled, bytes] = [0, 0];
+  const take = ({ key, value }: v1.ConsumedRecord): boolean => {
+    const id = key === undefined ? '' : createHash('sha256').update(key).digest('base64');
+    const counted = counts.get(id) ?? { key: showBytes(key, PREVIEW), records: 0 };
+    counts.set(id, counted);
+    counted.records += 1;
+    sampled += 1;
+    bytes += (key?.length ?? 0) + (value?.length ?? 0);
+    return bytes > SAMPLED_BYTES;
+  };
+  if (from < to) await readRecords(view, { topic, partition, from, to }, take, new AbortController().signal);
+  return { sampled, keys: [...counts.values()].sort((one, other) => other.records - one.records).slice(0, HOT_KEYS) };
+}
 
 /** Text, or bytes in hexadecimal; null is Kafka's null. */
 const bytes = z.union([

@@ -1,6 +1,7 @@
 /** Topics: their partitions' health, their configuration and their groups; made, changed and deleted. */
-import { offlineReason } from '@barnabas/client';
-import type { Admin, PartitionReplicas, TopicDescription } from '@barnabas/client';
+import { listEachOffset, offlineReason } from '@barnabas/client';
+import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from '@barnabas/client';
+import { supportTopicsAmong } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { CallerView } from '../access.js';
@@ -9,7 +10,7 @@ import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { topicPaces, trafficRates } from './activity.js';
 import { health } from './cluster.js';
-import { configChange, configsOf, configValues } from './configs.js';
+import { configChange, configsOf, typedConfigValues } from './configs.js';
 import { inTurns } from './in-turns.js';
 
 export const pages: Readonly<Record<string, Page>> = {
@@ -28,7 +29,7 @@ export const pages: Readonly<Record<string, Page>> = {
     const now = view.client.router.environment.clock.now();
     return { now, traffic: await part(topicTraffic(view, parameters.text('topic'), now)) };
   },
-  consumers: ({ client }, parameters) => consumers(client.admin(), parameters.text('topic')),
+  consumers: ({ client }, parameters) => consumers(client, parameters.text('topic')),
 };
 
 const name = z.string().min(1);
@@ -40,7 +41,7 @@ export const changes: Readonly<Record<string, Change>> = {
       name,
       partitions: z.int().min(1).optional(),
       replicationFactor: z.int().min(1).optional(),
-      configs: configValues.default({}),
+      configs: typedConfigValues.default({}),
     }),
     async ({ client }, { name: made, partitions, replicationFactor, configs }) => {
       const [created] = await client.admin().createTopics([
@@ -97,13 +98,17 @@ async function topics(view: CallerView) {
     if (same === undefined) known.set(one.topic, [one]);
     else same.push(one);
   }
+  const support = await supportTopicsAmong(
+    admin,
+    all.map((one) => one.name),
+  );
   return all.map((one) => {
     const states = known.get(one.name) ?? [];
     const isOffline = (state: PartitionReplicas) => offlineReason(state) !== undefined;
     const offline = new Set(states.filter(isOffline).map(({ partition: at }) => `${one.name}-${at}`));
     const pace = 'value' in paces ? (paces.value.get(one.name) ?? { records: 0, bytes: 0 }) : undefined;
     const sizes = states.length === one.partitions.length ? sizesOf(states) : {};
-    return { ...summary(one, offline), ...sizes, pace };
+    return { ...summary(one, offline), internal: one.internal || support.has(one.name), ...sizes, pace };
   });
 }
 
@@ -200,9 +205,11 @@ async function endsOf(admin: Admin, topicName: string, partitions: readonly numb
 /** Groups whose offsets are asked for: each costs a call. */
 const MAX_GROUPS = 500;
 const AT_ONCE = 8;
+const LAG_TIMEOUT_MS = 1_000;
 
 /** Which groups have read the topic, and how far. */
-async function consumers(admin: Admin, topicName: string) {
+async function consumers(client: BarnabasClient, topicName: string) {
+  const admin = client.admin();
   const groups = await admin.listGroups();
   const [described] = await admin.describeTopics([topicName]);
   const partitions = (described?.partitions ?? []).map((one) => ({ topic: topicName, partition: one.partition }));
@@ -211,7 +218,30 @@ async function consumers(admin: Admin, topicName: string) {
     const offsets = await part(admin.listGroupOffsets(groupId, { partitions }));
     const committed = 'value' in offsets ? offsets.value.filter(({ offset }) => offset >= 0) : [];
     if (committed.length === 0) return [];
-    return [{ groupId, state, members, committed: committed.map((one) => [one.partition, one.offset] as const) }];
+    const questions = committed.map((one) => ({
+      topic: topicName,
+      partition: one.partition,
+      spec: 'latest' as const,
+      lagFrom: one.offset,
+    }));
+    const ends = await listEachOffset(client.router, questions, {
+      isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
+      timeoutMs: LAG_TIMEOUT_MS,
+    });
+    // Unknown if a leader does not respond.
+    const lags = ends.map((end, at) =>
+      end instanceof Error ? Number.NaN : (end.lag ?? Math.max(0, end.offset - (questions[at]?.lagFrom ?? 0))),
+    );
+    const total = lags.reduce((sum, one) => sum + one, 0);
+    return [
+      {
+        groupId,
+        state,
+        members,
+        lag: Number.isNaN(total) ? undefined : total,
+        committed: committed.map((one) => [one.partition, one.offset] as const),
+      },
+    ];
   });
   return { groups: found.flat(), isComplete: groups.length <= MAX_GROUPS };
 }

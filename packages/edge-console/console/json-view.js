@@ -1,0 +1,58 @@
+/** Shows JSON indented, highlighted and foldable. It works on the tokens of the text, so numbers keep all their digits. */
+import { element } from './elements.js';
+
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:]+/g;
+/** Beyond these limits the page would become slow, and the value is shown as plain text. */
+const MAX_TOKENS = 100_000;
+const MAX_DEPTH = 100;
+const CLOSING = { '{': '}', '[': ']' };
+
+/** Returns undefined for text that is not a JSON object or array. The element's textContent is the whole value. */
+export function jsonView(text) {
+  if (!/^\s*[[{]/.test(text)) return undefined;
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  const tokens = text.match(TOKEN);
+  if (tokens.length > MAX_TOKENS) return undefined;
+  const open = [element('code', { class: 'json' })];
+  const newLine = () => `\n${'  '.repeat(open.length - 1)}`;
+  for (let at = 0; at < tokens.length; at++) {
+    const [token, next, place] = [tokens[at], tokens[at + 1], open.at(-1)];
+    if (Object.hasOwn(CLOSING, token) && next === CLOSING[token]) place.append(token + tokens[++at]);
+    else if (Object.hasOwn(CLOSING, token)) {
+      if (open.length > MAX_DEPTH) return undefined;
+      const content = element('span');
+      open.push(content);
+      content.append(newLine());
+      place.append(foldButton(token, content), content);
+    } else if (token === '}' || token === ']') {
+      open.pop();
+      place.append(newLine());
+      open.at(-1).append(token);
+    } else if (token === ',') place.append(`,${newLine()}`);
+    else if (token === ':') place.append(': ');
+    else place.append(scalar(token, next === ':'));
+  }
+  return open[0];
+}
+
+function scalar(token, isName) {
+  if (token.startsWith('"')) {
+    return element('span', { class: isName ? 'json-name' : 'json-text' }, JSON.stringify(JSON.parse(token)));
+  }
+  return element('span', { class: /^[-\d]/.test(token) ? 'json-number' : 'json-word' }, token);
+}
+
+function foldButton(bracket, content) {
+  const toggle = () => {
+    content.hidden = !content.hidden;
+    made.setAttribute('aria-expanded', String(!content.hidden));
+  };
+  const label = bracket === '{' ? 'Fold object' : 'Fold array';
+  const attributes = { type: 'button', class: 'fold', 'aria-expanded': 'true', 'aria-label': label, click: toggle };
+  const made = element('button', attributes, bracket);
+  return made;
+}
