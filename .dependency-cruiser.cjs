@@ -4,7 +4,7 @@ const edgeBase = ['packages/edge', 'packages/common', 'packages/protocol', 'pack
 
 /** The edges that a node runs, each with what it is about. Nothing but their list imports one. */
 const nodeEdges = {
-  'packages/edge-console': [...edgeBase, 'packages/metadata', 'packages/schemas'],
+  'packages/edge-console': [...edgeBase, 'packages/metadata', 'packages/schemas', 'packages/sql'],
   'packages/edge-http': edgeBase,
   'packages/edge-otlp': [...edgeBase, 'packages/log-service'],
   'packages/edge-scaler': edgeBase,

@@ -72,7 +72,7 @@ export class RabbitMq implements Subject {
     let isClosing = false;
     return {
       send: (body) =>
-        new Promise((resolve, reject) => {
+        new Promise<void>((resolve, reject) => {
           sender.sendToQueue(queue, body, { persistent: true }, (error: Error | null) =>
             error ? reject(error) : resolve(),
           );

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { clientSecurity } from '../client-security.js';
 import type { SecuritySettings } from '../client-security.js';
 import { CredentialsAuthenticator } from './credentials-authenticator.js';
