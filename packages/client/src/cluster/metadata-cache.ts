@@ -14,7 +14,7 @@ import { BarnabasError, ERRORS, errorFromProto, toBarnabasError, v1 } from '@bar
 import type { CurrentLeader } from '@barnabas/protocol';
 import type { Environment, MessageStream } from '@barnabas/rpc';
 import type { ConnectionOptions } from '../options/connection-options.js';
-import { backoffMs, sleep } from './backoff.js';
+import { backoffMs } from './backoff.js';
 import { withLeader, withoutLearned } from './cluster-view.js';
 import type { BrokerNode, ClusterView, EnsureTopicOptions, TopicMetadata, TopicRefusal } from './cluster-view.js';
 import { Listeners } from './listeners.js';
@@ -115,6 +115,7 @@ export class MetadataCache implements ClusterView {
     this.#ask(name);
     const deadline = this.#now() + timeoutMs;
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
+    let previous: BarnabasError | undefined;
     for (let failures = 1; ; failures++) {
       const known = this.#topics.get(name);
       if (known !== undefined) return known;
@@ -128,8 +129,11 @@ export class MetadataCache implements ClusterView {
       }
       const pauseMs = backoffMs(policy, failures, environment.random);
       if (this.#closed) throw new BarnabasError('INVALID_REQUEST', 'the client is closed');
-      if (this.#now() + pauseMs >= deadline) throw error ?? notKnown(name, timeoutMs);
-      await Promise.race([sleep(environment.timers, pauseMs), this.#nextChange()]);
+      // A last attempt that had almost no time says less than the response before it.
+      const cause = error?.errorName === 'REQUEST_TIMED_OUT' ? (previous ?? error) : error;
+      if (this.#now() + pauseMs >= deadline) throw cause ?? notKnown(name, timeoutMs);
+      previous = error;
+      await this.#pauseUntilKnown(name, pauseMs);
     }
   }
 
@@ -351,11 +355,17 @@ export class MetadataCache implements ClusterView {
     });
   }
 
-  #nextChange(): Promise<void> {
+  /** Other changes do not end the pause: two callers that wait for missing topics would wake each other without end. */
+  #pauseUntilKnown(name: string, pauseMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const stop = this.#changed.add(() => {
+      const end = (): void => {
+        timer.cancel();
         stop();
         resolve();
+      };
+      const timer = this.#parts.environment.timers.after(pauseMs, end);
+      const stop = this.#changed.add(() => {
+        if (this.#topics.has(name)) end();
       });
     });
   }
