@@ -51,6 +51,7 @@ describe('errors as statuses', () => {
     [Status.ALREADY_EXISTS, '', 'DUPLICATE_RESOURCE'],
     [Status.PERMISSION_DENIED, '', 'CLUSTER_AUTHORIZATION_FAILED'],
     [Status.RESOURCE_EXHAUSTED, 'Received message larger than max (5 vs 4)', 'MESSAGE_TOO_LARGE'],
+    [Status.RESOURCE_EXHAUSTED, 'Received message larger than max (1752460652 vs 16777216)', 'NETWORK_EXCEPTION'],
     [Status.RESOURCE_EXHAUSTED, 'slow down', 'THROTTLING_QUOTA_EXCEEDED'],
     [Status.FAILED_PRECONDITION, '', 'INVALID_REQUEST'],
     [Status.ABORTED, '', 'NETWORK_EXCEPTION'],

@@ -51,6 +51,11 @@ export function fromWireStatus(status: ReceivedStatus, kind: 'unary' | 'stream' 
   if (typeof name === 'string' && isErrorName(name)) return new BarnabasError(name, status.details);
   const httpStatus = httpStatusOf(status.details);
   if (httpStatus !== undefined) return proxyError(httpStatus, status.code, kind);
+  if (isTextPage(status.details)) {
+    const message =
+      'a proxy responded with an error page instead of gRPC: check the gateways and retry (docs/proxies.md)';
+    return new BarnabasError('NETWORK_EXCEPTION', message, { status: 'UNAVAILABLE' });
+  }
   const fault = connectionFault(status.details) ?? status.details;
   const mismatch = fault === status.details ? undefined : tlsMismatch(fault);
   if (mismatch !== undefined) return mismatch;
@@ -72,6 +77,15 @@ function httpStatusOf(details: string): number | undefined {
   const [, status = '200'] = /^Received HTTP status code (\d+)/.exec(details) ?? [];
   return status === '200' ? undefined : Number(status);
 }
+
+/** grpc-js may read the first bytes of an error page, such as "<html", as the length of a message. */
+function isTextPage(details: string): boolean {
+  const [, length = '0'] = /^Received message larger than max \((\d+) vs/.exec(details) ?? [];
+  return Number(length) >= SMALLEST_TEXT_LENGTH;
+}
+
+/** Four tab characters: 151 MB, far above any real message. */
+const SMALLEST_TEXT_LENGTH = 0x09090909;
 
 function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'): BarnabasError {
   const error = (name: ErrorName, advice: string): BarnabasError =>

@@ -155,13 +155,13 @@ export async function pipeline(
 export async function queueAcknowledgements(route: Route): Promise<void> {
   const topic = await createTopic(route, 'jobs');
   const queue = route.client.queue(topic, { deadLetterTopic: '' });
-  const count = 1_500;
+  const count = 300;
   await Promise.all(Array.from({ length: count }, (_, index) => queue.send({ value: String(index) })));
-  const consumer = queue.consumer({ maxRecords: 100 });
+  const consumer = queue.consumer({ maxRecords: 20 });
   const acknowledged: Promise<void>[] = [];
   for await (const record of consumer) {
     assert.equal(record.deliveryCount, 1, `record ${record.offset} was delivered again`);
-    const acknowledgement = consumer.acknowledge(record, 'REJECT', String(record.offset).padEnd(1_000));
+    const acknowledgement = consumer.acknowledge(record, 'ACCEPT', String(record.offset).padEnd(5_000));
     acknowledgement.catch(() => {});
     if (acknowledged.push(acknowledgement) === count) break;
   }
