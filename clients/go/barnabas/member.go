@@ -192,6 +192,7 @@ func (m *member) startRequest() *pb.SubscribeRequest {
 		GroupId: m.config.Group, Topics: m.config.Topics, InstanceId: m.config.InstanceID, ClientId: m.client.clientID,
 		AutoOffsetReset: m.reset, AutoCommitIntervalMs: -1, MaxPollIntervalMs: millis(m.config.MaxProcessingTime),
 		IsolationLevel: isolation(m.config.ReadUncommitted), MemberId: new(m.id), Incarnation: new(m.incarnation),
+		AcceptsMore: new(true),
 	}
 	if m.hasJoined {
 		start.Resume = &pb.SubscribeResume{MemberId: m.id, MemberEpoch: m.epoch, Incarnation: m.incarnation}
@@ -232,8 +233,10 @@ func (m *member) subscribe(ctx context.Context) error {
 		if m.rewinding || (s.needsRenewal() && !m.leaving) {
 			return nil
 		}
-		if err := m.handle(response); err != nil {
-			return err
+		for _, one := range append([]*pb.SubscribeResponse{response}, response.GetMore().GetResponses()...) {
+			if err := m.handle(one); err != nil {
+				return err
+			}
 		}
 		if hasLeft = m.tick(); hasLeft {
 			s.halfClose()

@@ -13,7 +13,7 @@ from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 
 import barnabas
-from barnabas import Client, Output, Record, _member, _queue
+from barnabas import Client, Output, Record, _member, _queue, _transform
 from barnabas.testing import Node
 
 
@@ -222,3 +222,18 @@ def test_a_missing_topic_is_reported(barnabas_client: Client, topic: str, caplog
         until(lambda: f'Waiting to consume in group "{topic}"' in caplog.text)
         fill(barnabas_client, topic, ["a"])
         assert consumer.poll(TIMEOUT) is not None
+
+
+def test_tasks_stop_while_the_cluster_is_down(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in (_queue, _transform):
+        monkeypatch.setattr(module, "LEAVE_TIMEOUT", 0.1)
+    busy, down = threading.Event(), threading.Event()
+    with Node() as node, Client(node.address, tls=False) as client:
+        fill(client, "jobs", ["a"])
+        worker = client.work("jobs", lambda job: (busy.set(), down.wait(TIMEOUT)))
+        transform = client.transform("jobs", lambda record: Output("out", ""), group="copy")
+        assert busy.wait(TIMEOUT) and client.consume("out", start="earliest").poll(TIMEOUT)
+        node.stop()
+        down.set()
+        client.stop()
+        assert worker.wait(TIMEOUT) and transform.wait(TIMEOUT)

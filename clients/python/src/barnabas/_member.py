@@ -105,6 +105,7 @@ class Member(Session):
             client_id=connection.client_id,
             auto_offset_reset=_RESETS[start],
             auto_commit_interval_ms=-1,
+            accepts_more=True,
             max_poll_interval_ms=min(2**31 - 1, int(max_processing_time * 1000)),
             isolation_level=record_pb2.ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
         )
@@ -324,7 +325,8 @@ class Member(Session):
                     if self._rewinding or (stream.sent_bytes > RENEW_AFTER_BYTES and not self._leaving):
                         return
                     if response is not None:
-                        self._handle(response)
+                        for one in (response, *response.more.responses):
+                            self._handle(one)
                     if has_left := self._tick(stream):
                         stream.half_close()
         except Ended:

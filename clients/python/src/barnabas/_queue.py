@@ -16,7 +16,7 @@ from typing import TypeAlias
 
 from ._connection import Connection, Method, log
 from ._monitor import start_thread
-from ._session import Session
+from ._session import LEAVE_TIMEOUT, Session
 from ._status import check, from_proto
 from ._stream import RENEW_AFTER_BYTES, Ended, Stream
 from .admin import GET_METADATA
@@ -76,7 +76,14 @@ class QueueSession(Session):
         super()._on_failure(error)
         log.error("The worker has stopped: %s", self.error)
 
+    def _limit_shutdown(self) -> None:
+        """An unreachable cluster must not keep a stopped worker alive."""
+        self.monitor.wait(lambda: self.stopping and not self._running)
+        if not self.monitor.wait(self.is_finished, LEAVE_TIMEOUT):
+            self.abort()
+
     def _run(self) -> None:
+        start_thread("queue-shutdown", self._limit_shutdown)
         topics_exist = False
         try:
             while not self._aborted and not (self.stopping and not self._jobs):

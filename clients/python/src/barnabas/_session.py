@@ -10,6 +10,9 @@ from ._monitor import Monitor, start_thread
 from ._status import in_context
 from .errors import BarnabasError
 
+LEAVE_TIMEOUT = 10.0
+"""How long a stopped worker or transform keeps trying to reach the cluster after its last record."""
+
 
 def topic_list(topics: str | Sequence[str]) -> list[str]:
     names = [topics] if isinstance(topics, str) else list(topics)
@@ -40,7 +43,7 @@ class Session(ABC):
     def abort(self) -> None:
         """Gives up on a clean shutdown."""
         if not self.finished:
-            log.warning("Timed out while stopping to %s. Unfinished records will be delivered again", self.what)
+            log.warning("Cannot stop cleanly in time (%s). Unfinished records will be delivered again", self.what)
         self._aborted = True
         self.stop()
 

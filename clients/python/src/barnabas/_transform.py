@@ -9,12 +9,13 @@ from __future__ import annotations
 import time
 import uuid
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TypeAlias
 
 from . import _tracing
 from ._connection import Connection, Method, log
 from ._member import MEMBERSHIP_ERRORS, Member, Partition, Rebalance
-from ._session import Session
+from ._session import LEAVE_TIMEOUT, Session
 from .errors import BarnabasError
 from .records import Output, Record, encode
 from .v1 import record_pb2
@@ -98,7 +99,8 @@ class TransformSession(Session):
             self._commit(member.progress(self._committed))
         finally:
             member.leave()
-            self.monitor.wait(member.is_finished)
+            if not self.monitor.wait(member.is_finished, LEAVE_TIMEOUT):
+                member.abort()
 
     def _process(self, record: Record) -> None:
         source = self._member.current_partition()
@@ -148,9 +150,14 @@ class TransformSession(Session):
         )
         for (topic, partition), records in outputs.items():
             request.records.add(topic=topic, partition=partition, records=records)
-        connection = self._connection
+        connection, began = self._connection, time.monotonic()
+
+        def must_give_up(error: BarnabasError) -> bool:
+            return self.stopping and time.monotonic() - began > LEAVE_TIMEOUT
+
         try:
-            connection.retrying(self.what, _COMMIT_TIMEOUT, lambda: connection.attempt(_TRANSACT, request, self.what))
+            attempt = partial(connection.attempt, _TRANSACT, request, self.what)
+            connection.retrying(self.what, _COMMIT_TIMEOUT, attempt, must_give_up)
         except BarnabasError as error:
             if not error.retriable and error.code not in _FENCED:
                 raise
