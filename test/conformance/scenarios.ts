@@ -136,9 +136,9 @@ async function wrongCredentials(stage: Stage): Promise<void> {
   const server = await Server.start({
     dataDir: path.join(stage.directory, 'secured'),
     set: {
-      'listener.security.protocol.map': 'CLIENT:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT',
+      'listener.security.protocol.map': 'CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
       'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512',
-      'barnabas.sasl.plain.users': 'admin:secret',
+      'sasl.jaas.config': 'PlainLoginModule required username="admin" password="secret" user_admin="secret";',
     },
   });
   const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': 'admin', 'sasl.password': 'secret' };
