@@ -52,7 +52,7 @@ func (c *Client) withHeaders(ctx context.Context, g *gateway) (context.Context, 
 		defer cancel()
 		fresh, lifetime, err := c.authenticator(limited, func(request *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 			response := &pb.AuthenticateResponse{}
-			return response, c.invoke(ctx, g, time.Time{}, "authenticate", pb.AuthenticationService_Authenticate_FullMethodName, request, response)
+			return response, c.invoke(ctx, g, time.Time{}, c.requestTimeout, "authenticate", pb.AuthenticationService_Authenticate_FullMethodName, request, response)
 		})
 		if err != nil {
 			return nil, err
@@ -85,16 +85,20 @@ func (c *Client) translate(err error, trailer metadata.MD, g *gateway, started t
 
 // attempt makes one attempt at a unary call.
 func (c *Client) attempt(ctx context.Context, what, method string, request, response proto.Message) error {
+	return c.attemptWithin(ctx, c.requestTimeout, what, method, request, response)
+}
+
+func (c *Client) attemptWithin(ctx context.Context, timeout time.Duration, what, method string, request, response proto.Message) error {
 	g, started := c.gateway(), time.Now()
 	ctx, err := c.withHeaders(ctx, g)
 	if err != nil {
 		return err
 	}
-	return c.invoke(ctx, g, started, what, method, request, response)
+	return c.invoke(ctx, g, started, timeout, what, method, request, response)
 }
 
-func (c *Client) invoke(ctx context.Context, g *gateway, started time.Time, what, method string, request, response proto.Message) error {
-	limited, cancel := context.WithTimeout(ctx, c.requestTimeout)
+func (c *Client) invoke(ctx context.Context, g *gateway, started time.Time, timeout time.Duration, what, method string, request, response proto.Message) error {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer time.AfterFunc(warnAfter, func() { c.warnSilent(what, g) }).Stop()
 	var trailer metadata.MD

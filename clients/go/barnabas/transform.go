@@ -146,8 +146,14 @@ func (t *transform) commit(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
+	timeout := c.requestTimeout
 	err := c.retry(limited, t.pauses.what, isRetriable, func() error {
-		return c.attempt(limited, t.pauses.what, pb.TransactionService_Transact_FullMethodName, request, &pb.TransactResponse{})
+		err := c.attemptWithin(limited, timeout, t.pauses.what, pb.TransactionService_Transact_FullMethodName, request, &pb.TransactResponse{})
+		if details(err).Code == "REQUEST_TIMED_OUT" {
+			// Each attempt aborts the one before it, so a slow cluster needs more time to finish any.
+			timeout = max(timeout, min(2*timeout, transactionTimeout))
+		}
+		return err
 	})
 	if err == nil {
 		t.pauses.reset()

@@ -9,7 +9,6 @@ from __future__ import annotations
 import time
 import uuid
 from collections.abc import Callable, Iterable
-from functools import partial
 from typing import TypeAlias
 
 from . import _tracing
@@ -152,11 +151,22 @@ class TransformSession(Session):
             request.records.add(topic=topic, partition=partition, records=records)
         connection, began = self._connection, time.monotonic()
 
+        timeout = connection.request_timeout
+
+        def attempt() -> None:
+            nonlocal timeout
+            try:
+                connection.attempt(_TRANSACT, request, self.what, timeout)
+            except BarnabasError as error:
+                if error.code == "REQUEST_TIMED_OUT":
+                    # Each attempt aborts the one before it, so a slow cluster needs more time to finish any.
+                    timeout = max(timeout, min(2 * timeout, _TRANSACTION_TIMEOUT_MS / 1000))
+                raise
+
         def must_give_up(error: BarnabasError) -> bool:
             return self.stopping and time.monotonic() - began > LEAVE_TIMEOUT
 
         try:
-            attempt = partial(connection.attempt, _TRANSACT, request, self.what)
             connection.retrying(self.what, _COMMIT_TIMEOUT, attempt, must_give_up)
         except BarnabasError as error:
             if not error.retriable and error.code not in _FENCED:
