@@ -65,7 +65,9 @@ export class Lane {
   }
 
   async createTopic(topic: string, partitions: number): Promise<void> {
-    await this.driver.call({ op: 'createTopic', topic, partitions, replicationFactor: 3 });
+    const run = this.driver.start({ op: 'createTopic', topic, partitions, replicationFactor: 3 });
+    // A retry after a timeout may find the topic that the first attempt created.
+    await waitFor(`topic ${topic}`, () => run.end?.code === 'TOPIC_ALREADY_EXISTS' || run.isDone);
   }
 
   async start(): Promise<void> {

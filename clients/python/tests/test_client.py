@@ -228,9 +228,14 @@ def test_tasks_stop_while_the_cluster_is_down(monkeypatch: pytest.MonkeyPatch) -
     for module in (_queue, _transform):
         monkeypatch.setattr(module, "LEAVE_TIMEOUT", 0.1)
     busy, down = threading.Event(), threading.Event()
+
+    def handle(job: Record) -> None:
+        busy.set()
+        down.wait(TIMEOUT)
+
     with Node() as node, Client(node.address, tls=False) as client:
         fill(client, "jobs", ["a"])
-        worker = client.work("jobs", lambda job: (busy.set(), down.wait(TIMEOUT)))
+        worker = client.work("jobs", handle)
         transform = client.transform("jobs", lambda record: Output("out", ""), group="copy")
         assert busy.wait(TIMEOUT) and client.consume("out", start="earliest").poll(TIMEOUT)
         node.stop()
