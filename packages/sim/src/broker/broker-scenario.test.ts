@@ -10,6 +10,7 @@ testScenario(brokerScenario, {
     'acknowledge-before-sync': 5,
     'acknowledge-before-sync-of-file': 73,
     'end-file-before-entries': 3,
+    'retry-failed-syncs': 3,
     'forget-log-start': 8,
     'keep-torn-tail': 53,
     'lose-a-write': 9,

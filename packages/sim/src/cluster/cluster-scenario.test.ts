@@ -7,6 +7,8 @@ jest.setTimeout(300_000);
 testScenario(clusterScenario, {
   caughtAt: {
     'truncate-to-high-watermark': 1,
+    'trust-older-disks': 3,
+    'unclassified-read-errors': 6,
     'acknowledge-before-fsync': 1,
     'admit-by-the-watermark-alone': 129,
     'count-earlier-epochs': 2514,

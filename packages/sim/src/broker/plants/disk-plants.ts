@@ -1,6 +1,8 @@
 /** Bugs in how the log uses its disk, made by a disk that does not do as it is told. */
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
+import { isDiskError } from '../../disk/disk-errors.js';
 import { completionsLost, entriesFirst, unsynced, unsyncedFiles } from '../../disk/faulty-stores.js';
+import { MountedFactory } from '../../disk/mounted-factory.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { Plant } from './plant.js';
 
@@ -44,6 +46,34 @@ export const endFileBeforeEntries: Plant = {
   caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'audit', 'fault'],
   needs: ['powerLoss'],
   files: (files) => wrapEachStore(files, (store, location) => (isCheckpoints(location) ? store : entriesFirst(store))),
+};
+
+export const retryFailedSyncs: Plant = {
+  name: 'retry-failed-syncs',
+  says: 'a failed sync is repeated, and the second one is trusted',
+  // A log with a hole does not open again, which the check of progress finds.
+  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'progress'],
+  needs: ['failedSync', 'powerLoss'],
+  files: (files, { dice, disk }) => {
+    if (!(files instanceof MountedFactory)) throw new Error('this bug needs the simulated disk itself');
+    const stores = wrapEachStore(files.withoutLatch(), (store, location) => {
+      if (isCheckpoints(location)) return store;
+      const retry = (error: unknown): Promise<void> => {
+        if (!isDiskError('sync', error)) throw error;
+        return store.sync();
+      };
+      return withOverrides(store, {
+        write: (operations, options) => {
+          // The few failed syncs of a run are rarely followed by a power loss before the database is reopened.
+          if (options.sync !== false && dice.chance(0.2)) disk.failNextSync();
+          return store.write(operations, options).catch(retry);
+        },
+        sync: () => store.sync().catch(retry),
+      });
+    });
+    // The journal and value files would take most of the syncs, and they do not retry them.
+    return withOverrides(stores, { journalFiles: () => undefined, valueFiles: () => undefined });
+  },
 };
 
 export const forgetLogStart: Plant = {

@@ -1,32 +1,14 @@
-/** Injected bugs in the handling of failed syncs, read errors, exhausted file descriptors and restored disks. */
+/** Injected bugs in the handling of read errors, exhausted file descriptors and restored disks. */
 import type { internal } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { isDiskError } from '../../disk/disk-errors.js';
-import { MountedFactory } from '../../disk/mounted-factory.js';
 import { withOverrides } from '../../kernel/overrides.js';
-import { LOSS } from './log-plants.js';
 import type { ClusterPlant } from './plant.js';
 
 function eachStore(files: StoreFactory, wrap: (store: KeyValueStore) => KeyValueStore): StoreFactory {
   return withOverrides(files, { open: async (location, options) => wrap(await files.open(location, options)) });
 }
-
-export const retryFailedSyncs: ClusterPlant = {
-  name: 'retry-failed-syncs',
-  says: 'a failed sync is repeated, and the second one is trusted',
-  caughtBy: [...LOSS, 'durable'],
-  needs: ['failedSync', 'powerLossOfAll'],
-  files: (files) =>
-    eachStore(files instanceof MountedFactory ? files.withoutLatch() : files, (store) => {
-      const retry = (error: unknown): Promise<void> =>
-        isDiskError('sync', error) ? store.sync() : Promise.reject(error);
-      return withOverrides(store, {
-        write: (operations, options) => store.write(operations, options).catch(retry),
-        sync: () => store.sync().catch(retry),
-      });
-    }),
-};
 
 export const unclassifiedReadErrors: ClusterPlant = {
   name: 'unclassified-read-errors',
