@@ -24,6 +24,8 @@ export interface ApplyOptions {
   readonly resetPasswords: boolean;
   readonly owner: string;
   readonly sourcesOf: (declared: DeclaredHere) => Sources;
+  /** Called with the steps of each object once they are carried out, or in a dry run validated. */
+  readonly onSteps?: ((of: Pick<Outcome, 'kind' | 'name'>, steps: Plan['steps']) => void) | undefined;
 }
 
 export interface Outcome {
@@ -131,7 +133,7 @@ interface Attempt {
 
 async function attempt(
   of: Pick<Outcome, 'kind' | 'name' | 'where'>,
-  { dryRun }: ApplyOptions,
+  { dryRun, onSteps }: ApplyOptions,
   target: Target,
   prepare: () => Promise<Attempt>,
 ): Promise<Outcome> {
@@ -142,6 +144,7 @@ async function attempt(
     if (refusals.length > 0) return { ...of, result: 'failed', changes: [], notes, errors: refusals };
     if (dryRun) await validate(target, steps);
     else await carryOut(target, steps);
+    onSteps?.(of, steps);
     const forgotten = dryRun ? undefined : await remember().then(() => undefined, messageOf);
     const more = forgotten === undefined ? [] : [`--prune will not know of it: ${forgotten}`];
     return { ...of, result, changes, notes: [...notes, ...more], errors: [] };

@@ -68,7 +68,10 @@ test('a cluster becomes what documents declare, once, and goes back to it', asyn
   });
   const environment = { SHOP_PASSWORD: 'first' };
   const differences = await barnabas(['diff', '-f', files], { environment });
-  expect(differences).toMatchObject({ code: 1, err: '' });
+  expect(differences).toMatchObject({
+    code: 1,
+    err: 'Topic orders: retention.ms=3600000: records are deleted after 1 hour\n',
+  });
   expect(differences.out.split('\n').map((line) => line.slice(0, 11))).toEqual([
     ...['+ Topic ord', '+ Schema or', '+ User shop', ''],
   ]);

@@ -1,12 +1,17 @@
 /** `barnabas apply` and `barnabas diff`: what @barnabas/state finds and does, for people and as JSON. */
 import { applyDeclared, readDocuments } from '@barnabas/state';
-import type { Outcome, ReadDocuments } from '@barnabas/state';
+import type { ApplyOptions, Outcome, ReadDocuments } from '@barnabas/state';
 import type { Action, CommandContext } from '../command-context.js';
 import { connectorsAt } from '../declared/connectors.js';
 import { readFiles, sourcesOf } from '../declared/document-files.js';
 import { CliError, EXIT_FAILED } from '../errors.js';
+import { asksFirst } from '../terminal/confirm.js';
+import type { ConfirmFlags } from '../terminal/confirm.js';
+import { confirmRecordLoss } from '../topics/retention-loss.js';
+import type { ConfigChange } from '../topics/retention-loss.js';
+import { noteRetention } from '../topics/retention-words.js';
 
-interface Flags {
+interface Flags extends ConfirmFlags {
   readonly filename: readonly string[];
   readonly dryRun?: boolean;
   readonly prune?: boolean;
@@ -51,7 +56,22 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
       mayDeleteRecords: flags.deleteRecords === true,
       resetPasswords: flags.resetPasswords === true,
     };
-    for await (const outcome of applyDeclared({ client, connectors }, declared, options)) {
+    const target = { client, connectors };
+    if (!dryRun && asksFirst(context, flags)) {
+      const changes: ConfigChange[] = [];
+      const onSteps: ApplyOptions['onSteps'] = (_, steps) =>
+        changes.push(...steps.filter((step) => step.do === 'alterConfigs'));
+      for await (const _ of applyDeclared(target, declared, { ...options, dryRun: true, prune: false, onSteps }));
+      await confirmRecordLoss(context, client.admin(), flags, changes);
+    }
+    const onSteps: ApplyOptions['onSteps'] = ({ kind, name }, steps) => {
+      const titled = { json: context.json, note: (text: string) => context.note(`${kind} ${name}: ${text}`) };
+      for (const step of steps) {
+        if (step.do === 'createTopic') noteRetention(titled, step.topic.configs ?? {});
+        else if (step.do === 'alterConfigs') noteRetention(titled, step.ops);
+      }
+    };
+    for await (const outcome of applyDeclared(target, declared, { ...options, onSteps })) {
       outcomes.push(outcome);
       if (!context.json) show(context, outcome, dryRun);
     }

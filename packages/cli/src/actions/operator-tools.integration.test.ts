@@ -27,7 +27,8 @@ afterAll(async () => {
 const barnabas = (...argv: readonly string[]) => run([...argv, '--bootstrap', node.bootstrap ?? '']);
 async function done(...argv: readonly string[]): Promise<string> {
   const { code, out, err } = await barnabas(...argv);
-  expect({ argv, code, err }).toEqual({ argv, code: 0, err: '' });
+  const unexpected = err.replaceAll(/^.*retention\.\w+=\d+: .*\n/gm, '');
+  expect({ argv, code, err: unexpected }).toEqual({ argv, code: 0, err: '' });
   return out;
 }
 async function told(...argv: readonly string[]): Promise<readonly Readonly<Record<string, unknown>>[]> {

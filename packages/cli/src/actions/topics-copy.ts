@@ -5,6 +5,7 @@ import { readWhole } from '../consume/whole-topics.js';
 import { CliError, EXIT_INTERRUPTED, hasCode } from '../errors.js';
 import { Delivery } from '../produce/delivery.js';
 import { count } from '../text/quantities.js';
+import { noteRetention } from '../topics/retention-words.js';
 
 interface CopyFlags {
   readonly config?: Readonly<Record<string, string>>;
@@ -18,6 +19,7 @@ export const copyTopic: Action<CopyFlags> = async (context, [from = '', to = '']
     const [source] = await admin.describeTopics([from]);
     const partitions = source?.partitions ?? [];
     await create(admin, to, partitions, { ...(await ownConfigs(admin, from)), ...config });
+    noteRetention(context, config);
     const producer = client.producer();
     const delivery = new Delivery(producer);
     const places = partitions.map(({ partition, leader }) => ({ topic: from, partition, hasLeader: leader >= 0 }));

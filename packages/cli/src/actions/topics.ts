@@ -6,6 +6,8 @@ import { mustConfirm } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { count } from '../text/quantities.js';
 import { chosenTopics } from '../topics/chosen-topics.js';
+import { confirmRecordLoss } from '../topics/retention-loss.js';
+import { noteRetention } from '../topics/retention-words.js';
 
 /** A topic that may be deleted need not be counted. */
 const LOOK_MS = 2_000;
@@ -44,6 +46,7 @@ export const createTopics: Action<CreateFlags> = async (context, names, flags) =
         `created ${name}: ${count(result.partitions ?? 0, 'partition')}, replication factor ${result.replicationFactor}`,
       );
   }
+  if (outcomes.some(({ result }) => result !== undefined)) noteRetention(context, config ?? {});
   return undefined;
 };
 
@@ -73,7 +76,7 @@ export const listTopics: Action<ListFlags> = async (context, names, { internal =
   return undefined;
 };
 
-interface AlterFlags {
+interface AlterFlags extends ConfirmFlags {
   readonly partitions?: number;
   readonly replicaAssignment?: readonly (readonly number[])[];
   readonly config?: Readonly<Record<string, string>>;
@@ -102,11 +105,13 @@ export const alterTopic: Action<AlterFlags> = async (context, [name = ''], flags
     if (partitions !== undefined && ops.length > 0) {
       await admin.createPartitions([{ name, totalCount: partitions, ...assignments }], { validateOnly: true });
     }
+    await confirmRecordLoss(context, admin, flags, [{ resource, ops }]);
     if (ops.length > 0) await admin.incrementalAlterConfigs([{ resource, ops }]);
     if (partitions !== undefined) await admin.createPartitions([{ name, totalCount: partitions, ...assignments }]);
   });
   if (context.json) context.output.json({ name, altered: true });
   else context.output.line(`altered ${name}`);
+  noteRetention(context, ops);
   return undefined;
 };
 

@@ -1,7 +1,7 @@
 /** `barnabas apply` and `barnabas diff`: names and options. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { gather } from '../option-parsers.js';
+import { gather, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/apply.js');
@@ -10,6 +10,7 @@ export function addApplyCommands(program: Command, run: Run): void {
   declared(program.command('apply'))
     .description('bring the cluster to what YAML documents declare: topics, schemas, users with their rules')
     .option('--dry-run', 'only show what would change')
+    .addOption(yes())
     .action(run(async () => (await actions()).apply));
   declared(program.command('diff'))
     .description('show what "apply" would change; ends with 1 if there is anything')

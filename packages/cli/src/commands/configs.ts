@@ -1,7 +1,7 @@
 /** `barnabas configs …`: names and options, with those of Kafka's kafka-configs beside shorter ones. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { configList, gather, keyValue, setting, takesBoth, wholeNumber } from '../option-parsers.js';
+import { configList, gather, keyValue, setting, takesBoth, wholeNumber, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/configs.js');
@@ -24,6 +24,7 @@ export function addConfigsCommands(program: Command, run: Run): void {
     .option('--add-config <key=value,…>', 'set several keys; a list in brackets: k1=v1,k2=[v2,v3]', configList)
     .option('--add-config-file <file>', 'set all keys of a properties file; - reads standard input')
     .option('--delete-config <key,…>', 'give several keys back to their defaults', gather)
+    .addOption(yes())
     .action(run(async () => (await actions()).alterConfigs));
 }
 

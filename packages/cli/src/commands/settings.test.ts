@@ -22,7 +22,10 @@ test.each([
   [['configs', 'alter', '--topic', 't'], 't'],
 ])('%j takes both, with values as people type them', async (argv, topic) => {
   const [one = '', other = ''] = VALUES;
-  expect(await cli.run([...argv, '--config', one, '--set', other])).toMatchObject({ code: 0, err: '' });
+  expect(await cli.run([...argv, '--config', one, '--set', other])).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/deleted after 7 days\n.*newest 1.00 GB\n$/),
+  });
   expect(await ownConfig(topic)).toEqual({ 'retention.ms': '604800000', 'retention.bytes': '1000000000' });
 });
 

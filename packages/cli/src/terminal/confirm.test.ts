@@ -29,6 +29,7 @@ test.each(['n\n', '\n', '', 'yesterday\n'])('%j is no yes', async (answer) => {
 test.each([
   ['a yes', ['topics', 'delete', 't'], typed('y\n')],
   ['--yes', ['topics', 'delete', 't', '--yes'], typed('')],
+  ['a CI job', ['topics', 'delete', 't'], { ...typed(''), environment: { CI: 'true' } }],
   ['a script', ['topics', 'delete', 't'], {}],
 ])('%s deletes', async (_, argv, options) => {
   expect(await cli.run(argv, options)).toMatchObject({ code: 0, out: 'deleted t\n' });

@@ -1,4 +1,4 @@
-/** Asks before something is destroyed. Only a person at a terminal is asked: scripts go on as they are told. */
+/** Asks before something is destroyed. Only a person at a terminal is asked, and nobody while `CI` is set. */
 import { createInterface } from 'node:readline';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
@@ -8,13 +8,19 @@ export interface ConfirmFlags {
   readonly yes?: boolean;
 }
 
+/** CI systems often attach a terminal that nobody types at. */
+export function asksFirst({ terminal }: CommandContext, { yes = false }: ConfirmFlags): boolean {
+  return !yes && terminal.stdinIsTerminal === true && terminal.stderrIsTerminal && !terminal.environment['CI'];
+}
+
 /** Throws unless the person agrees. `what`: what will be gone, as in "delete topic clicks". */
 export async function mustConfirm(
-  { terminal, output }: CommandContext,
-  { yes = false }: ConfirmFlags,
+  context: CommandContext,
+  flags: ConfirmFlags,
   what: string | (() => Promise<string>),
 ): Promise<void> {
-  if (yes || terminal.stdinIsTerminal !== true || !terminal.stderrIsTerminal) return;
+  if (!asksFirst(context, flags)) return;
+  const { terminal, output } = context;
   const text = typeof what === 'string' ? what : await what();
   output.push();
   terminal.stderr.write(`${text}? It cannot be taken back. [y/N] `);

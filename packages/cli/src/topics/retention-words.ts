@@ -1,0 +1,60 @@
+/** Echoes retention settings in words, so that a slip shows at once: `retention.ms=6M` is six minutes, not six months. */
+import type { AlterConfigOp } from '@barnabas/client';
+import type { CommandContext } from '../command-context.js';
+import { count, formatBytes } from '../text/quantities.js';
+
+const UNITS = [
+  ['day', 86_400_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
+  ['second', 1_000],
+  ['millisecond', 1],
+] as const;
+const KEY = /^(?:log\.)?(local\.|offsets\.|(?:cleaner\.)?delete\.)?retention\.(ms|minutes|hours|bytes)$/;
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, minutes: 60_000, hours: 3_600_000 };
+
+/** `1 day 12 hours`. */
+export function durationInWords(ms: number): string {
+  const parts: string[] = [];
+  let left = ms;
+  for (const [unit, size] of UNITS) {
+    if (left >= size) parts.push(count(Math.floor(left / size), unit));
+    left %= size;
+  }
+  return parts.join(' ') || '0 milliseconds';
+}
+
+/** Undefined for other keys, and for values that the cluster will reject. */
+export function retentionInWords(key: string, text: string): string | undefined {
+  const [, scope = '', unit] = KEY.exec(key) ?? [];
+  if (unit === undefined || !/^\s*(-[12]|\d+)\s*$/.test(text)) return undefined;
+  const value = Number(text);
+  const isLocal = scope === 'local.';
+  if (value === -2) return isLocal ? 'records stay on the brokers’ disks for as long as they are retained' : undefined;
+  if (unit === 'bytes') {
+    const where = isLocal ? ' on the brokers’ disks' : '';
+    return value < 0
+      ? `there is no size limit${where}`
+      : `each partition keeps its newest ${formatBytes(value)}${where}`;
+  }
+  const what =
+    scope === 'offsets.' ? 'offsets of inactive groups' : scope.endsWith('delete.') ? 'tombstones' : 'records';
+  const fate = isLocal ? 'removed from the brokers’ disks' : 'deleted';
+  if (value < 0) return `${what} are not ${fate} by age`;
+  return `${what} are ${fate} after ${durationInWords(value * (UNIT_MS[unit] ?? 1))}`;
+}
+
+/** Writes a line to standard error for each retention setting. */
+export function noteRetention(
+  { json, note }: Pick<CommandContext, 'json' | 'note'>,
+  settings: Readonly<Record<string, string>> | readonly AlterConfigOp[],
+): void {
+  if (json) return;
+  const ops: readonly AlterConfigOp[] = Array.isArray(settings)
+    ? settings
+    : Object.entries(settings).map(([key, value]) => ({ key, value }));
+  for (const { key, value = '' } of ops) {
+    const words = retentionInWords(key, value);
+    if (words !== undefined) note(`${key}=${value}: ${words}`);
+  }
+}
