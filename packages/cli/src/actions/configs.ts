@@ -6,7 +6,10 @@ import { listUserTopics } from '@barnabas/client/internals';
 import { humanValue } from '@barnabas/common/text';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError, hasCode } from '../errors.js';
+import type { ConfirmFlags } from '../terminal/confirm.js';
 import { readText } from '../text/read-file.js';
+import { confirmRecordLoss } from '../topics/retention-loss.js';
+import { noteRetention } from '../topics/retention-words.js';
 import { entityOf, quotaEntityOf, whichOf } from './config-entity.js';
 import type { EntityFlags } from './config-entity.js';
 import { alterGroup, describeGroup } from './group-configs.js';
@@ -172,7 +175,7 @@ function quotaRows({ terminal }: CommandContext, { entity: { user, clientId, ip 
   ]);
 }
 
-interface AlterFlags extends EntityFlags {
+interface AlterFlags extends EntityFlags, ConfirmFlags {
   readonly set?: Readonly<Record<string, string>>;
   readonly delete?: readonly string[];
   readonly append?: Readonly<Record<string, string>>;
@@ -211,7 +214,11 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
   const { resource } = entity;
   const own = entity.kind === 'logger' ? ops.map(loggerOperation) : ops;
   await context
-    .withClient((client) => client.admin().incrementalAlterConfigs([{ resource, ops: own }]))
+    .withClient(async (client) => {
+      const changes = [{ resource, ops: own }];
+      await confirmRecordLoss(context, client.admin(), flags, changes);
+      await client.admin().incrementalAlterConfigs(changes);
+    })
     .catch(async (error: unknown) => {
       throw resource.type === 'broker' ? await orReadOnly(error, own) : error;
     });
@@ -220,6 +227,7 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
     const name = resource.name === '' ? `default of all ${resource.type}s` : `${resource.type} ${resource.name}`;
     context.output.line(`altered ${name}: ${altered.join(', ')}`);
   }
+  noteRetention(context, own);
   return undefined;
 };
 

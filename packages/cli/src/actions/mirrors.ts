@@ -9,6 +9,8 @@ import type {
 } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
+import { mustConfirm } from '../terminal/confirm.js';
+import type { ConfirmFlags } from '../terminal/confirm.js';
 import { waitUntilDone } from './wait.js';
 
 interface CreateFlags {
@@ -145,7 +147,8 @@ function changing(action: MirrorAction, effect: string): Action<object> {
 
 const LOOK_AGAIN_MS = 200;
 
-export const reverse: Action<object> = async (context, [link = '', ...names]) => {
+export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...names], flags) => {
+  await mustConfirm(context, flags, `delete any records of ${names.join(', ')} that the other cluster does not have`);
   const topics = await context.withClient(async (client) => {
     const admin = client.admin();
     const before = cutsOf((await admin.describeMirrors()).topics);

@@ -12,6 +12,7 @@ import type { Action, CommandContext } from '../command-context.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { stopRequest } from '../terminal/stop-request.js';
 import type { StopReason } from '../terminal/stop-request.js';
+import { noteNodeRetention } from '../topics/retention-words.js';
 
 interface StartFlags extends NodeFlags {
   readonly role?: readonly string[];
@@ -25,6 +26,7 @@ interface StartFlags extends NodeFlags {
 const GRACE_OF_ORPHANS_MS = 2_000;
 
 export const start: Action<StartFlags> = async (context, _args, flags) => {
+  noteNodeRetention(context, flags.set);
   const { terminal } = context;
   const logLevel = new NodeLogLevel(flags.logLevel ?? (terminal.stderrIsTerminal ? 'warn' : 'info'));
   const logger = commandLogger(terminal, () => logLevel.now);

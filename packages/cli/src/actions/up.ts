@@ -16,6 +16,7 @@ import { HOST, NodeProcess, planCluster, portsNeeded, Supervisor } from '@barnab
 import type { ClusterPlan, ClusterShape, PlannedNode } from '@barnabas/node/up';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
+import { noteNodeRetention } from '../topics/retention-words.js';
 
 interface UpFlags extends ClusterShape {
   readonly dataDir: string;
@@ -33,6 +34,7 @@ const READY_POLL_MS = 50;
 const RESTART_AFTER_MS = 500;
 
 export const up: Action<UpFlags> = async (context, _args, flags) => {
+  noteNodeRetention(context, flags.set);
   const directory = openDataDirectory(flags.dataDir);
   try {
     const clusterId = clusterIdOf(directory);

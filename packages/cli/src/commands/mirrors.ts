@@ -1,6 +1,6 @@
 /** `barnabas mirrors …`: names and options. */
 import type { Command } from 'commander';
-import { gather, setting, takesBoth } from '../option-parsers.js';
+import { gather, setting, takesBoth, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/mirrors.js');
@@ -44,6 +44,7 @@ export function addMirrorsCommands(program: Command, run: Run): void {
   mirrors
     .command('reverse <link> <topics...>')
     .description('make topics here follow their promoted mirrors: cuts off what those never had, and tells how much')
+    .addOption(yes())
     .action(run(async () => (await actions()).reverse));
   mirrors
     .command('pause <link> [topics...]')

@@ -1,5 +1,6 @@
 /** Echoes retention settings in words, so that a slip shows at once: `retention.ms=6M` is six minutes, not six months. */
 import type { AlterConfigOp } from '@barnabas/client';
+import { typedAssignment } from '@barnabas/common/text';
 import type { CommandContext } from '../command-context.js';
 import { count, formatBytes } from '../text/quantities.js';
 
@@ -57,4 +58,14 @@ export function noteRetention(
     const words = retentionInWords(key, value);
     if (words !== undefined) note(`${key}=${value}: ${words}`);
   }
+}
+
+/** The same for `--set` of a node. Only at a terminal: elsewhere standard error carries the node's log in JSON. */
+export function noteNodeRetention(context: CommandContext, assignments: readonly string[] = []): void {
+  if (!context.terminal.stderrIsTerminal) return;
+  const pairs = assignments.map((text) => typedAssignment(text).split('='));
+  noteRetention(
+    context,
+    pairs.map(([key = '', value = '']) => ({ key: key.trim(), value })),
+  );
 }
