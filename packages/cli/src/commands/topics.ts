@@ -138,6 +138,7 @@ Records keep their keys, headers, times and partitions, and get new offsets. Wha
       setting,
     )
     .option('--delete-config <key>', 'give a configuration back to its default; may be repeated', gather)
+    .addOption(yes())
     .action(run(async () => (await actions()).alterTopic));
   topics
     .command('delete')
