@@ -14,6 +14,7 @@ export interface NodeFlags {
   readonly httpPort?: number;
   readonly brokerPort?: number;
   readonly brokers?: string;
+  readonly kafkaPort?: number;
   readonly controllerPort?: number;
   readonly nodeId?: number;
   readonly clusterId?: string;
@@ -56,6 +57,7 @@ function flagLayer(flags: NodeFlags): ConfigLayer {
       'broker.http.port': flags.httpPort,
       'controller.http.port': flags.httpPort,
       listeners: listener('CLIENT', flags.brokerPort, 7700),
+      'kafka.listener': flags.kafkaPort === undefined ? undefined : listener('PLAINTEXT', flags.kafkaPort, 9092),
       'barnabas.brokers.per.machine': flags.brokers,
       'controller.listeners': listener('CONTROLLER', flags.controllerPort, 7800),
     },

@@ -15,12 +15,13 @@ import { freePorts } from '@barnabas/node/free-ports';
 import { HOST, NodeProcess, planCluster, portsNeeded, Supervisor } from '@barnabas/node/up';
 import type { ClusterPlan, ClusterShape, PlannedNode } from '@barnabas/node/up';
 import type { Action, CommandContext } from '../command-context.js';
-import { CliError } from '../errors.js';
+import { CliError, UsageError } from '../errors.js';
 import { noteNodeRetention } from '../topics/retention-words.js';
 
 interface UpFlags extends ClusterShape {
   readonly dataDir: string;
   readonly basePort: number;
+  readonly kafkaPort?: number;
   readonly set?: readonly string[];
   readonly logLevel: string;
   readonly restart?: boolean;
@@ -67,7 +68,17 @@ function clusterIdOf(directory: DataDirectory): string {
 async function makePlan(flags: UpFlags, dataDir: string): Promise<ClusterPlan> {
   const { basePort } = flags;
   const ports = basePort === 0 ? { free: await freePorts(HOST, portsNeeded(flags)) } : { basePort };
-  return planCluster(flags, dataDir, ports);
+  const plan = planCluster(flags, dataDir, ports);
+  const kafkaPorts = new Set(plan.nodes.flatMap((node) => kafkaPortOf(node, flags) ?? []));
+  const taken = plan.nodes.flatMap(({ port, httpPort }) => [port, httpPort ?? port]).find((one) => kafkaPorts.has(one));
+  if (taken === undefined) return plan;
+  throw new UsageError(
+    `--kafka-port ${flags.kafkaPort} needs port ${taken}, which a node of the cluster uses. Choose another.`,
+  );
+}
+
+function kafkaPortOf({ role, id }: PlannedNode, { kafkaPort }: UpFlags): number | undefined {
+  return role === 'broker' && kafkaPort !== undefined ? kafkaPort + id - 1 : undefined;
 }
 
 function argsOf(node: PlannedNode, plan: ClusterPlan, clusterId: string, flags: UpFlags): readonly string[] {
@@ -77,9 +88,11 @@ function argsOf(node: PlannedNode, plan: ClusterPlan, clusterId: string, flags: 
     gateway: ['--port', String(node.port)],
   };
   const httpPort = node.httpPort === undefined ? [] : ['--http-port', String(node.httpPort)];
+  const kafkaPort = kafkaPortOf(node, flags);
   return [
     ...['start', '--role', node.role, '--data-dir', node.dataDir, '--node-id', String(node.id)],
     ...['--cluster-id', clusterId, '--host', node.host, ...portFlags[node.role], ...httpPort],
+    ...(kafkaPort === undefined ? [] : ['--kafka-port', String(kafkaPort)]),
     ...['--set', `controller.quorum.voters=${plan.voters}`],
     ...(flags.set ?? []).flatMap((assignment) => ['--set', assignment]),
     ...['--log-level', flags.logLevel, '--grace-ms', String(flags.graceMs), '--json', '--stop-with-stdin'],

@@ -38,3 +38,9 @@ test('a node starts in a shell that has the variables of clients', () => {
   const found = layersOf({ dataDir: 'data' }, environment).find(({ source }) => source === 'environment');
   expect(found?.values).toEqual({});
 });
+
+test('--kafka-port opens a plaintext listener on the host of the node, and --host alone opens none', () => {
+  const listenerOf = (flags: { readonly kafkaPort?: number }) =>
+    layersOf({ dataDir: 'data', host: '::1', ...flags }, {}).at(-2)?.values['kafka.listener'];
+  expect([listenerOf({ kafkaPort: 9092 }), listenerOf({})]).toEqual(['PLAINTEXT://[::1]:9092', undefined]);
+});

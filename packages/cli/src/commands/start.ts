@@ -23,6 +23,11 @@ export function addStartCommand(program: Command, run: Run): void {
       port,
     )
     .option('--broker-port <n>', "the broker's gRPC port (default: 7700)", port)
+    .option(
+      '--kafka-port <n>',
+      'serve Kafka clients without TLS or authentication on this port, such as 9092; further brokers use the next ports (default: off)',
+      port,
+    )
     .option('--brokers <n>', 'how many brokers to run, a process for each; auto: as many as processors (default: 1)')
     .option('--controller-port <n>', "the controller's gRPC port (default: 7800)", port)
     .option('--node-id <n>', "this node's id (default: 1)", wholeNumber(0, 2 ** 31 - 1))

@@ -17,6 +17,11 @@ export function addUpCommand(program: Command, run: Run): void {
       port,
       7600,
     )
+    .option(
+      '--kafka-port <n>',
+      'serve Kafka clients without TLS or authentication: broker 1 on this port, such as 9092, and the others on the next ports (default: off)',
+      wholeNumber(1, 65_535 - MAX_BROKERS),
+    )
     .option('--set <key=value>', 'a configuration key for every node that knows it; may be repeated', gather)
     .option('--log-level <level>', "what nodes log into the data directory's logs folder", 'info')
     .option('--restart', 'start a node again when it ends')
