@@ -1,4 +1,5 @@
 /** Text as people and programs write it: encodings, files, times. */
+export * from './distinguished-names.js';
 export * from './encoding.js';
 export * from './limits.js';
 export * from './text-file.js';

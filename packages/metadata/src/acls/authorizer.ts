@@ -7,6 +7,7 @@
  *
  * The name `*` asks for all resources of a type: every rule of the type may deny it, and only one for `*` allows it.
  */
+import { fromKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError, CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
 import type { AccessRule, Operation, PatternType, ResourceType } from '@barnabas/protocol';
 import { tenantPrincipal } from '../tenant-principal.js';
@@ -90,6 +91,8 @@ export class AccessRules {
   readonly #literal = new Map<string, AccessRule[]>();
   readonly #prefixed = new Map<string, AccessRule[]>();
   readonly #lengths = new Set<number>();
+  /** By principal: the principals of rules that name the same certificate as Kafka spells it. */
+  readonly #kafkaSpellings = new Map<string, Set<string>>();
 
   constructor(
     entries: Iterable<readonly [key: string, effect: string]>,
@@ -101,17 +104,21 @@ export class AccessRules {
       const id = `${rule.resourceType}:${rule.resourceName}`;
       index.set(id, [...(index.get(id) ?? []), rule]);
       if (rule.patternType === 'PREFIXED') this.#lengths.add(rule.resourceName.length);
+      const ours = inOurSpelling(rule.principal);
+      if (ours === rule.principal) continue;
+      this.#kafkaSpellings.set(ours, (this.#kafkaSpellings.get(ours) ?? new Set<string>()).add(rule.principal));
     }
   }
 
   decide(principal: string, host: string, access: Access, settings: AccessSettings): AccessDecision {
-    if (settings.superUsers.has(principal)) {
+    if (isSuperUser(principal, settings.superUsers)) {
       return { allowed: true, rule: undefined, reason: `${principal} is one of super.users` };
     }
     const { operation, resourceType, resourceName } = access;
     const rules = this.#about(resourceType, resourceName);
     const tenant = this.tenants?.ofUser(principal);
     const principals = [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)])];
+    principals.push(...(this.#kafkaSpellings.get(principal) ?? []));
     const matches = (rule: AccessRule) =>
       principals.includes(rule.principal) && (rule.host === host || rule.host === '*');
     const isFor = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
@@ -144,4 +151,19 @@ export class AccessRules {
     }
     return found;
   }
+}
+
+const USER = 'User:';
+
+function inOurSpelling(principal: string): string {
+  return principal.startsWith(USER) ? USER + fromKafkaSpelling(principal.slice(USER.length)) : principal;
+}
+
+const respelledSuperUsers = new WeakMap<ReadonlySet<string>, ReadonlySet<string>>();
+
+function isSuperUser(principal: string, superUsers: ReadonlySet<string>): boolean {
+  if (superUsers.has(principal)) return true;
+  const respelled = respelledSuperUsers.get(superUsers) ?? new Set([...superUsers].map(inOurSpelling));
+  respelledSuperUsers.set(superUsers, respelled);
+  return respelled.has(principal);
 }

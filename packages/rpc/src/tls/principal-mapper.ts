@@ -1,8 +1,9 @@
 /**
  * The principal of a client certificate: its subject as RFC 2253 writes it, changed by Kafka's
  * ssl.principal.mapping.rules (KIP-371): `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first
- * rule whose pattern matches the whole subject decides.
+ * rule whose pattern matches the whole subject, in our spelling or in Kafka's, decides.
  */
+import { toKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 
 interface Rule {
@@ -25,7 +26,7 @@ export class PrincipalMapper {
   /** `User:name` for the subject of a certificate. Throws SASL_AUTHENTICATION_FAILED where no rule takes it. */
   principalOf(subject: string): string {
     for (const { pattern, replacement, letters } of this.#rules) {
-      const match = pattern?.exec(subject);
+      const match = pattern?.exec(subject) ?? pattern?.exec(toKafkaSpelling(subject));
       if (pattern !== undefined && match === null) continue;
       const name = match === null || match === undefined ? subject : expand(replacement, match);
       if (letters === 'L') return `User:${name.toLowerCase()}`;

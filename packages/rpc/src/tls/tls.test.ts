@@ -266,6 +266,8 @@ describe('ssl.principal.mapping.rules', () => {
   });
 
   test('a subject that no rule matches is refused', () => {
+    const ofKafka = new PrincipalMapper('RULE:^1.2.840.113549.1.9.1=#[0-9a-f]+,CN=(.*)$/$1/');
+    expect(ofKafka.principalOf('emailAddress=a@b,CN=ann')).toBe('User:ann');
     expect(() => new PrincipalMapper('RULE:^CN=(a)$/$1/').principalOf(subject)).toThrow('no rule of');
   });
 });
