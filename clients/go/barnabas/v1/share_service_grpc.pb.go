@@ -37,9 +37,10 @@ const (
 // rejected on its own. docs/protocols/share-groups.md has the rules. Every node answers every call.
 type ShareServiceClient interface {
 	// One consumer. It starts, is pushed records, and acknowledges each. When the stream ends, for whatever
-	// reason, the records that it has not acknowledged are given to others at once; that counts as a delivery unless the
-	// client has closed its side in good order. A stream that ends with a
-	// retriable error (the coordinator has moved, a node stops) is to be opened again.
+	// reason, the records that it has not acknowledged are given to others at once. Unless the client has closed its
+	// side, that counts as a failed delivery of the records that it had started. Prefetched records keep their attempts.
+	// A stream that ends with a retriable
+	// error (the coordinator has moved, a node stops) is to be opened again.
 	ShareConsume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ShareConsumeRequest, ShareConsumeResponse], error)
 	// Share groups, by name. Those that the caller may not see are left out.
 	ListShareGroups(ctx context.Context, in *ListShareGroupsRequest, opts ...grpc.CallOption) (*ListShareGroupsResponse, error)
@@ -158,9 +159,10 @@ func (c *shareServiceClient) WriteShareGroupState(ctx context.Context, in *Write
 // rejected on its own. docs/protocols/share-groups.md has the rules. Every node answers every call.
 type ShareServiceServer interface {
 	// One consumer. It starts, is pushed records, and acknowledges each. When the stream ends, for whatever
-	// reason, the records that it has not acknowledged are given to others at once; that counts as a delivery unless the
-	// client has closed its side in good order. A stream that ends with a
-	// retriable error (the coordinator has moved, a node stops) is to be opened again.
+	// reason, the records that it has not acknowledged are given to others at once. Unless the client has closed its
+	// side, that counts as a failed delivery of the records that it had started. Prefetched records keep their attempts.
+	// A stream that ends with a retriable
+	// error (the coordinator has moved, a node stops) is to be opened again.
 	ShareConsume(grpc.BidiStreamingServer[ShareConsumeRequest, ShareConsumeResponse]) error
 	// Share groups, by name. Those that the caller may not see are left out.
 	ListShareGroups(context.Context, *ListShareGroupsRequest) (*ListShareGroupsResponse, error)

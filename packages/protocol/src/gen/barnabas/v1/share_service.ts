@@ -2901,9 +2901,10 @@ export const ShareServiceDefinition = {
   methods: {
     /**
      * One consumer. It starts, is pushed records, and acknowledges each. When the stream ends, for whatever
-     * reason, the records that it has not acknowledged are given to others at once; that counts as a delivery unless the
-     * client has closed its side in good order. A stream that ends with a
-     * retriable error (the coordinator has moved, a node stops) is to be opened again.
+     * reason, the records that it has not acknowledged are given to others at once. Unless the client has closed its
+     * side, that counts as a failed delivery of the records that it had started. Prefetched records keep their attempts.
+     * A stream that ends with a retriable
+     * error (the coordinator has moved, a node stops) is to be opened again.
      */
     shareConsume: {
       name: "ShareConsume",
