@@ -106,9 +106,9 @@ Nothing stands for an offset that there is not. -1 to -6 mean what they mean to 
     .addHelpText(
       'after',
       `
-Reads each replica whole, from its own broker: needs READ of the topics, and a network that reaches the brokers. Of
-compacted topics the records that both replicas have are compared. Ends with 1 if a replica differs, is behind, or cannot
-be read.`,
+Reads each replica in full from its own broker, so it needs READ on the topics and a route to every broker. Replicas of
+a compacted topic must agree on the records that both have and on the latest value of every key. Exits with status 1
+if a replica differs, is behind, or cannot be read.`,
     )
     .action(run(async () => (await import('../actions/topics-verify-replicas.js')).verifyReplicas));
   takesBoth(topics.command('copy'), 'config')

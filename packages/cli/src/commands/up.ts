@@ -1,5 +1,5 @@
 /** `barnabas up`: names and options. */
-import { availableParallelism } from 'node:os';
+import { usableProcessors } from '@barnabas/common/system';
 import type { Command } from 'commander';
 import { gather, port, takesBoth, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
@@ -32,5 +32,5 @@ export function addUpCommand(program: Command, run: Run): void {
 const MAX_BROKERS = 100;
 
 function brokerCount(text: string): number {
-  return text === 'auto' ? Math.min(availableParallelism(), MAX_BROKERS) : wholeNumber(1, MAX_BROKERS)(text);
+  return text === 'auto' ? Math.min(usableProcessors(), MAX_BROKERS) : wholeNumber(1, MAX_BROKERS)(text);
 }
