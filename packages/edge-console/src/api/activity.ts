@@ -34,7 +34,7 @@ export const pages: Readonly<Record<string, Page>> = {
       part(busiestTopics(view, sinceMs, now)),
       part(slowestGroups(view, sinceMs, now)),
     ]);
-    return { now, sinceMs, traffic, disks, topics, groups, changes: changesFor(view) };
+    return { now, sinceMs, traffic, disks, topics, groups, changes: await changesFor(view) };
   },
 };
 
@@ -181,13 +181,20 @@ export function groupPace(lags: Values, committed: Values, intervalMs: number) {
   return { read: isPace ? read : undefined, written: isPace ? written : undefined };
 }
 
-/** Those that the caller may know of. */
-function changesFor({ changes: recent, permits }: CallerView) {
+/** The changes that the caller may see, without those of internal topics. */
+async function changesFor({ changes: recent, permits, client }: CallerView) {
   const maySeeAll = permits({ operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME });
   const maySee = ({ topics, moreTopics }: RecentChange) =>
     maySeeAll ||
     (topics.length > 0 &&
       moreTopics === 0 &&
       topics.every((resourceName) => permits({ operation: 'DESCRIBE', resourceType: 'TOPIC', resourceName })));
-  return { sinceMs: recent.sinceMs, shown: recent.all.filter(maySee).slice(0, SHOWN_CHANGES) };
+  const visible = recent.all.filter(maySee);
+  const support = await supportTopicsAmong(
+    client.admin(),
+    visible.flatMap(({ topics }) => topics),
+  );
+  const isInternal = ({ topics, moreTopics }: RecentChange) =>
+    topics.length > 0 && moreTopics === 0 && topics.every((topic) => support.has(topic));
+  return { sinceMs: recent.sinceMs, shown: visible.filter((one) => !isInternal(one)).slice(0, SHOWN_CHANGES) };
 }
