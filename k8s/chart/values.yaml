@@ -81,6 +81,7 @@ encryption:
   # A Secret whose key "keys" has NAME=KEY lines, the newest first. After a change: as for auth.secretName.
   secretName: ""
 
+# Annotations without a name, such as eks.amazonaws.com/role-arn, imply create.
 serviceAccount:
   create: false
   name: ""
