@@ -191,7 +191,7 @@ function exported(name, ...what) {
 function runGoProgram(name, replacement, bootstrap) {
   const module = path.join(work, name);
   const environment = [
-    ...['GOPRIVATE=barnabas.example', 'GIT_ALLOW_PROTOCOL=file', 'GIT_CONFIG_COUNT=1'],
+    ...['GOPRIVATE=barnabas.example', 'GIT_ALLOW_PROTOCOL=file:https', 'GIT_CONFIG_COUNT=1'],
     ...[`GIT_CONFIG_KEY_0=url.file://${root}.insteadOf`, 'GIT_CONFIG_VALUE_0=https://barnabas.example/barnabas'],
   ];
   const go = (...args) => run(module, 'env', ...environment, 'go', ...args);
