@@ -5,7 +5,6 @@
  */
 import { SeededRandom } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import { runs } from '../../../../../test/support/runs.js';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { Backlog } from './backlog.js';
 import { decodeShareRecord, encodeShareRecord } from './record.js';
@@ -15,7 +14,7 @@ import { ShareShard } from './share-shard.js';
 import type { ShareDecision } from './share-shard.js';
 import type { ReadRecord, SharePartition } from './share-partition.js';
 
-const LIVES = runs(25, 5);
+const LIVES = 25;
 const STEPS = 250;
 const LIMIT = 4;
 const LOCK_MS = 500;
