@@ -1,0 +1,49 @@
+// The pages that hold what `barnabas explain` knows, and the SQL functions.
+import { code, page, prose, table } from './markdown.mjs';
+
+const codes = (names) => names.map(code).join(', ');
+const defaultOf = ({ required, default: value }) => (required ? 'required' : value === null ? 'not set' : code(value) || 'empty');
+
+/** The headings and the cells for each kind of entry, between its name and its description. */
+const COLUMNS = {
+  key: [
+    ['Type', 'Default', 'Dynamic'],
+    (key) => [prose([key.type.toLowerCase(), key.allowed].filter(Boolean).join(': ')), defaultOf(key), key.dynamic ? 'yes' : ''],
+  ],
+  option: [['Default', 'Kafka key'], (option) => [prose(option.default), codes(option.kafka)]],
+  error: [
+    ['Code', 'Retriable', 'gRPC status', 'Client action'],
+    (error) => [error.number, error.retriable ? 'yes' : 'no', error.grpcStatus, prose(error.action)],
+  ],
+  metric: [['Type', 'Labels', 'Kafka metric'], (metric) => [metric.type, codes(metric.labels), codes(metric.kafka)]],
+  'kafka-metric': [[], () => []],
+  'kafka-tool': [['Command'], (tool) => [code(tool.command)]],
+};
+
+function sectionOf({ name, about, entries }) {
+  const tables = Object.entries(COLUMNS).map(([kind, [headings, cellsOf]]) => {
+    const rows = entries.filter((entry) => entry.kind === kind).map((entry) => [code(entry.name), ...cellsOf(entry), prose(entry.meaning)]);
+    return table(['Name', ...headings, 'Description'], rows);
+  });
+  return [`## ${name}`, prose(about), tables];
+}
+
+export function explainedPages(load) {
+  const sections = load('packages/cli', 'explain/reference').loadReference();
+  const { CHAPTERS } = load('packages/cli', 'explain/entries');
+  const [keys, connect, options, errors, metrics, tools] = CHAPTERS.map((chapter) =>
+    sections.filter((section) => section.chapter === chapter).map(sectionOf),
+  );
+  const { FUNCTIONS } = load('packages/sql', 'expressions/functions');
+  const { AGGREGATES } = load('packages/sql', 'expressions/aggregates');
+  const functions = (list) => table(['Function', 'Result'], list.map((one) => [code(`${one.name}(${one.parameters ?? 'value'})`), prose(one.text)]));
+  return {
+    'configuration.md': page('Configuration keys', 'See [Configuration](../configuration.md) for how to set them. A dynamic key can be changed while the node runs.', keys),
+    'connectors.md': page('Connect and connector keys', 'See [Connect](../connect.md) and [Connectors](../connectors.md) for how to use them.', connect),
+    'client-options.md': page('Options of the TypeScript libraries', options),
+    'errors.md': page('Errors', errors),
+    'metrics.md': page('Metrics', metrics),
+    'kafka-tools.md': page("Equivalents of Kafka's tools", tools),
+    'sql-functions.md': page('SQL functions', 'See [SQL](../sql.md) for the language.', '## Aggregate functions', functions(AGGREGATES), '## Scalar and set functions', functions(FUNCTIONS)),
+  };
+}

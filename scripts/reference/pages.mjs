@@ -1,0 +1,42 @@
+// All pages of docs/reference, by file name. scripts/docs.mjs writes or checks them.
+import { chartPage } from './chart.mjs';
+import { commandsPage } from './commands.mjs';
+import { explainedPages } from './explained.mjs';
+import { grpcPage } from './grpc.mjs';
+import { page, table } from './markdown.mjs';
+import { libraryPage } from './typescript.mjs';
+
+const LIBRARIES = {
+  client: 'Producer, consumer, queues, tables, transactions and admin',
+  streams: 'Stream processing',
+  connect: 'The interfaces for writing connectors and running workers',
+  connectors: 'The bundled connectors',
+  schemas: 'Serializers for Avro, Protobuf and JSON Schema',
+  protocol: 'Generated messages, errors and record batches',
+};
+
+const PUBLIC_API = `These stay compatible between releases. Correcting a wrong result, rewording a message and adding an optional field are not breaking changes.
+
+- The gRPC package \`barnabas.v1\`, the HTTP routes and Kafka's port.
+- Commands, flags, \`--json\` output and exit statuses; configuration keys, error codes, metric names and chart values.
+- Every import path in the \`exports\` of the six TypeScript libraries above, except \`@barnabas/client/internals\`.
+- The libraries in \`clients/python\` and \`clients/go\`.
+
+All other packages, \`barnabas.internal.v1\`, and the wording of messages and logs are internal.`;
+
+/** `load(workspace, module)` requires compiled code. */
+export function referencePages(root, load) {
+  const pages = { ...explainedPages(load), 'commands.md': commandsPage(load), 'grpc.md': grpcPage(root), 'chart.md': chartPage(root) };
+  const links = Object.entries(pages).map(([file, text]) => `- [${/^# (.*)$/m.exec(text)[1]}](${file})`);
+  for (const name of Object.keys(LIBRARIES)) pages[`typescript-${name}.md`] = libraryPage(root, name);
+  pages['README.md'] = page(
+    'Reference',
+    'These pages are generated from the code. `barnabas explain NAME` looks up a key, option, error or metric in the terminal.',
+    links.join('\n'),
+    '## TypeScript API',
+    table(['Package', 'Contents'], Object.entries(LIBRARIES).map(([name, about]) => [`[@barnabas/${name}](typescript-${name}.md)`, about])),
+    '## Public API',
+    PUBLIC_API,
+  );
+  return pages;
+}

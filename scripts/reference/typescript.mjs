@@ -1,0 +1,88 @@
+// The pages of the TypeScript libraries: each export with its signature and doc comment, read from the sources.
+import fs from 'node:fs';
+import path from 'node:path';
+import ts from 'typescript';
+import { code, page, prose, table } from './markdown.mjs';
+
+/** The source file behind a relative or `@barnabas/` import; undefined for other packages. */
+function resolve(root, from, specifier) {
+  const asSource = (file) => file.replace('/dist/', '/src/').replace(/\.js$/, '.ts');
+  if (specifier.startsWith('.')) return path.resolve(path.dirname(from), specifier).replace(/\.js$/, '.ts');
+  const [, name, subpath = ''] = /^@barnabas\/([^/]+)(\/.*)?$/.exec(specifier) ?? [];
+  if (name === undefined) return undefined;
+  const directory = path.join(root, 'packages', name);
+  const { exports } = JSON.parse(fs.readFileSync(path.join(directory, 'package.json'), 'utf8'));
+  return path.join(directory, asSource(exports[`.${subpath}`]));
+}
+
+const hasModifier = (node, kind) => node.modifiers?.some((modifier) => modifier.kind === kind) === true;
+const parsed = new Map();
+
+/** The declaration of each name that a file exports. */
+function exportsOf(root, file) {
+  if (parsed.has(file)) return parsed.get(file);
+  const found = new Map();
+  parsed.set(file, found);
+  const source = ts.createSourceFile(file, fs.readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true);
+  for (const statement of source.statements) {
+    if (ts.isExportDeclaration(statement)) {
+      const { exportClause, moduleSpecifier } = statement;
+      const target = moduleSpecifier && resolve(root, file, moduleSpecifier.text);
+      if (exportClause !== undefined && ts.isNamespaceExport(exportClause)) found.set(exportClause.name.text, undefined);
+      else if (exportClause === undefined) for (const entry of target ? exportsOf(root, target) : []) found.set(...entry);
+      else {
+        for (const { name, propertyName = name } of exportClause.elements) {
+          found.set(name.text, target && exportsOf(root, target).get(propertyName.text));
+        }
+      }
+    } else if (hasModifier(statement, ts.SyntaxKind.ExportKeyword)) {
+      for (const node of ts.isVariableStatement(statement) ? statement.declarationList.declarations : [statement]) {
+        if (!found.has(node.name.getText())) found.set(node.name.getText(), node);
+      }
+    }
+  }
+  return found;
+}
+
+const docOf = (node) => ts.getJSDocCommentsAndTags(node).findLast(ts.isJSDoc);
+
+/** The description of a declaration, and its @example blocks. */
+function textOf(node) {
+  const doc = docOf(node);
+  const tags = (name) => (doc?.tags ?? []).filter((tag) => tag.tagName.text === name).map((tag) => ts.getTextOfJSDocComment(tag.comment) ?? '');
+  const deprecated = tags('deprecated').map((text) => `Deprecated. ${text}`);
+  const fenced = (text) => (text.trim().startsWith('```') ? text.trim() : `\`\`\`ts\n${text.trim()}\n\`\`\``);
+  return { description: prose([ts.getTextOfJSDocComment(doc?.comment) ?? '', ...deprecated].join(' ')), examples: tags('example').map(fenced) };
+}
+
+/** A declaration on one line, without its body, members, initializer and inner comments. */
+function signatureOf(node) {
+  const hasMembers = ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node);
+  const end = hasMembers ? node.members.pos - 1 : (node.body?.pos ?? (node.initializer ? node.initializer.pos - 1 : node.end));
+  return node
+    .getSourceFile()
+    .text.slice(node.getStart(), end)
+    .replaceAll(/\/\*[\s\S]*?\*\/|\s\/\/.*/g, '')
+    .replaceAll(/\b(export|readonly|private|async) /g, '')
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/(?<=[(<]) |,? (?=[)])/g, '')
+    .replace(/[ ;]+$/, '');
+}
+
+const isPublic = (member) =>
+  !(member.name !== undefined && ts.isPrivateIdentifier(member.name)) &&
+  !ts.isClassStaticBlockDeclaration(member) &&
+  ![ts.SyntaxKind.PrivateKeyword, ts.SyntaxKind.ProtectedKeyword].some((kind) => hasModifier(member, kind));
+
+function sectionOf(name, node) {
+  if (node === undefined) return [`## ${name}`, 'Re-exported from another module.'];
+  const { description, examples } = textOf(node);
+  const members = (node.members ?? []).filter(isPublic).map((member) => [code(signatureOf(member)), textOf(member).description]);
+  return [`## ${name}`, code(signatureOf(node)), description, examples, table(['Member', 'Description'], members)];
+}
+
+export function libraryPage(root, name) {
+  const exported = [...exportsOf(root, path.join(root, 'packages', name, 'src/index.ts'))];
+  exported.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
+  return page(`@barnabas/${name}`, exported.map(([exportedName, node]) => sectionOf(exportedName, node)));
+}
