@@ -1,12 +1,13 @@
 // Writes what is made from the running code: the metrics and options that `barnabas explain` knows, the configuration keys in
 // k8s/chart/values.schema.json, and the custom resources of the operator in k8s/chart/operator/resources.yaml.
-// `--check` compares instead. Needs a build.
+// Then it writes the pages of docs/reference. `--check` compares instead. Needs a build.
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { optionList } from './option-list.mjs';
+import { referencePages } from './reference/pages.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const require = createRequire(import.meta.url);
@@ -112,13 +113,17 @@ const files = {
 
 const check = process.argv.includes('--check');
 const stale = [];
-for (const [file, make] of Object.entries(files)) {
+function update(file, text) {
   const target = path.join(root, file);
-  const text = await make();
-  if (fs.existsSync(target) && fs.readFileSync(target, 'utf8') === text) continue;
+  if (fs.existsSync(target) && fs.readFileSync(target, 'utf8') === text) return;
   if (check) stale.push(file);
   else fs.writeFileSync(target, text);
 }
+
+for (const [file, make] of Object.entries(files)) update(file, await make());
+// The reference is made from the compiled lists of metrics and options.
+if (!check) await (await import('./transpile.mjs')).transpile(root);
+for (const [file, text] of Object.entries(referencePages(root, load))) update(`docs/reference/${file}`, text);
 if (stale.length > 0) {
   console.error(`${stale.join(', ')} not in step with the code: run npm run gen and commit the result`);
   process.exit(1);

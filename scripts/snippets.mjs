@@ -1,5 +1,5 @@
-// `npm run suite -- snippets`: the commands and programs of README.md and examples/*/README.md run as they stand, against the
-// node that README.md starts, on the ports that they name. For that it has a network of its own (Linux namespaces).
+// `npm run suite -- snippets`: the commands and programs of README.md, docs/tutorial.md and examples/*/README.md run
+// as they stand, against the node that README.md starts, on the ports that they name. For that it has a network of its own (Linux namespaces).
 // docs/operations.md is run by test/integration, installing outside the clone by `npm run suite -- packages`.
 //
 // The blocks of docs/client-typescript.md are parts of programs: they are compiled. `-- PAGE ...` takes some pages;
@@ -16,7 +16,7 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = path.join(root, '.cache', 'snippets');
 const python = path.join(scratch, 'python');
 const asked = process.argv.slice(2).filter((one) => one !== '--inside');
-const PAGES = ['README.md', 'examples/typescript/README.md', 'examples/clients/README.md'].filter(
+const PAGES = ['README.md', 'docs/tutorial.md', 'examples/typescript/README.md', 'examples/clients/README.md'].filter(
   (page) => page === 'README.md' || asked.length === 0 || asked.includes(page),
 );
 

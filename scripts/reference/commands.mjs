@@ -4,7 +4,9 @@ import { code, page, prose, table } from './markdown.mjs';
 function optionsOf(command, help) {
   const options = help.visibleOptions(command).filter(({ long }) => long !== '--help');
   return [
-    ...help.visibleArguments(command).map((argument) => [code(argument.name()), prose(help.argumentDescription(argument))]),
+    ...help
+      .visibleArguments(command)
+      .map((argument) => [code(argument.name()), prose(help.argumentDescription(argument))]),
     ...options.map((option) => [code(option.flags), prose(help.optionDescription(option))]),
   ];
 }
@@ -23,7 +25,13 @@ function sectionsOf(command, name, depth) {
 
 export function commandsPage(load) {
   const ignore = () => {};
-  const program = load('packages/cli', 'program').createProgram({ version: '', run: () => ignore, writeOut: ignore, writeError: ignore, json: false });
+  const program = load('packages/cli', 'program').createProgram({
+    version: '',
+    run: () => ignore,
+    writeOut: ignore,
+    writeError: ignore,
+    json: false,
+  });
   const help = program.createHelp();
   return page(
     'Commands',

@@ -2,13 +2,18 @@
 import { code, page, prose, table } from './markdown.mjs';
 
 const codes = (names) => names.map(code).join(', ');
-const defaultOf = ({ required, default: value }) => (required ? 'required' : value === null ? 'not set' : code(value) || 'empty');
+const defaultOf = ({ required, default: value }) =>
+  required ? 'required' : value === null ? 'not set' : code(value) || 'empty';
 
 /** The headings and the cells for each kind of entry, between its name and its description. */
 const COLUMNS = {
   key: [
     ['Type', 'Default', 'Dynamic'],
-    (key) => [prose([key.type.toLowerCase(), key.allowed].filter(Boolean).join(': ')), defaultOf(key), key.dynamic ? 'yes' : ''],
+    (key) => [
+      prose([key.type.toLowerCase(), key.allowed].filter(Boolean).join(': ')),
+      defaultOf(key),
+      key.dynamic ? 'yes' : '',
+    ],
   ],
   option: [['Default', 'Kafka key'], (option) => [prose(option.default), codes(option.kafka)]],
   error: [
@@ -22,7 +27,9 @@ const COLUMNS = {
 
 function sectionOf({ name, about, entries }) {
   const tables = Object.entries(COLUMNS).map(([kind, [headings, cellsOf]]) => {
-    const rows = entries.filter((entry) => entry.kind === kind).map((entry) => [code(entry.name), ...cellsOf(entry), prose(entry.meaning)]);
+    const rows = entries
+      .filter((entry) => entry.kind === kind)
+      .map((entry) => [code(entry.name), ...cellsOf(entry), prose(entry.meaning)]);
     return table(['Name', ...headings, 'Description'], rows);
   });
   return [`## ${name}`, prose(about), tables];
@@ -36,14 +43,33 @@ export function explainedPages(load) {
   );
   const { FUNCTIONS } = load('packages/sql', 'expressions/functions');
   const { AGGREGATES } = load('packages/sql', 'expressions/aggregates');
-  const functions = (list) => table(['Function', 'Result'], list.map((one) => [code(`${one.name}(${one.parameters ?? 'value'})`), prose(one.text)]));
+  const functions = (list) =>
+    table(
+      ['Function', 'Result'],
+      list.map((one) => [code(`${one.name}(${one.parameters ?? 'value'})`), prose(one.text)]),
+    );
   return {
-    'configuration.md': page('Configuration keys', 'See [Configuration](../configuration.md) for how to set them. A dynamic key can be changed while the node runs.', keys),
-    'connectors.md': page('Connect and connector keys', 'See [Connect](../connect.md) and [Connectors](../connectors.md) for how to use them.', connect),
+    'configuration.md': page(
+      'Configuration keys',
+      'See [Configuration](../configuration.md) for how to set them. A dynamic key can be changed while the node runs.',
+      keys,
+    ),
+    'connectors.md': page(
+      'Connect and connector keys',
+      'See [Connect](../connect.md) and [Connectors](../connectors.md) for how to use them.',
+      connect,
+    ),
     'client-options.md': page('Options of the TypeScript libraries', options),
     'errors.md': page('Errors', errors),
     'metrics.md': page('Metrics', metrics),
     'kafka-tools.md': page("Equivalents of Kafka's tools", tools),
-    'sql-functions.md': page('SQL functions', 'See [SQL](../sql.md) for the language.', '## Aggregate functions', functions(AGGREGATES), '## Scalar and set functions', functions(FUNCTIONS)),
+    'sql-functions.md': page(
+      'SQL functions',
+      'See [SQL](../sql.md) for the language.',
+      '## Aggregate functions',
+      functions(AGGREGATES),
+      '## Scalar and set functions',
+      functions(FUNCTIONS),
+    ),
   };
 }

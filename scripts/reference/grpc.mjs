@@ -10,25 +10,47 @@ export function grpcPage(root) {
   const directory = path.join(root, 'proto/barnabas/v1');
   const parsed = new protobuf.Root();
   for (const file of fs.readdirSync(directory).sort()) {
-    protobuf.parse(fs.readFileSync(path.join(directory, file), 'utf8'), parsed, { keepCase: true, alternateCommentMode: true });
+    protobuf.parse(fs.readFileSync(path.join(directory, file), 'utf8'), parsed, {
+      keepCase: true,
+      alternateCommentMode: true,
+    });
   }
   const all = parsed.lookup('barnabas.v1').nestedArray.toSorted((one, other) => (one.name < other.name ? -1 : 1));
   const typeOf = (name) => (all.some((one) => one.name === name) ? link(name) : name);
   const streamed = (isStream, name) => `${isStream ? 'stream of ' : ''}${typeOf(name)}`;
   const labelOf = ({ repeated, map, keyType, partOf, options }) =>
-    map ? `map from ${keyType} to ` : repeated ? 'repeated ' : options?.proto3_optional ? 'optional ' : partOf ? `one of \`${partOf.name}\`: ` : '';
+    map
+      ? `map from ${keyType} to `
+      : repeated
+        ? 'repeated '
+        : options?.proto3_optional
+          ? 'optional '
+          : partOf
+            ? `one of \`${partOf.name}\`: `
+            : '';
   const sections = (kind, headings, rowsOf) =>
-    all.filter((one) => one instanceof kind).map((one) => [`### ${one.name}`, prose(one.comment ?? ''), table(headings, rowsOf(one))]);
+    all
+      .filter((one) => one instanceof kind)
+      .map((one) => [`### ${one.name}`, prose(one.comment ?? ''), table(headings, rowsOf(one))]);
   return page(
     'gRPC API',
     'The package `barnabas.v1`, defined in [proto/barnabas/v1](../../proto/barnabas/v1). See [API](../api.md) for an introduction.',
     '## Services',
     sections(protobuf.Service, ['Method', 'Request', 'Response', 'Description'], ({ methodsArray }) =>
-      methodsArray.map((one) => [code(one.name), streamed(one.requestStream, one.requestType), streamed(one.responseStream, one.responseType), prose(one.comment ?? '')]),
+      methodsArray.map((one) => [
+        code(one.name),
+        streamed(one.requestStream, one.requestType),
+        streamed(one.responseStream, one.responseType),
+        prose(one.comment ?? ''),
+      ]),
     ),
     '## Messages',
     sections(protobuf.Type, ['Field', 'Type', 'Description'], ({ fieldsArray }) =>
-      fieldsArray.map((field) => [code(field.name), `${labelOf(field)}${typeOf(field.type)}`, prose(field.comment ?? '')]),
+      fieldsArray.map((field) => [
+        code(field.name),
+        `${labelOf(field)}${typeOf(field.type)}`,
+        prose(field.comment ?? ''),
+      ]),
     ),
     '## Enums',
     sections(protobuf.Enum, ['Value', 'Number', 'Description'], ({ values, comments }) =>

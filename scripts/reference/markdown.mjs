@@ -10,7 +10,8 @@ export function prose(text = '') {
     .join('');
 }
 
-export const code = (text) => (text === '' || text === undefined ? '' : text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``);
+export const code = (text) =>
+  text === '' || text === undefined ? '' : text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``;
 
 /** Leaves out columns that are empty in every row. Returns nothing for a table without rows. */
 export function table(headings, rows) {

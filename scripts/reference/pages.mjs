@@ -26,7 +26,12 @@ All other packages, \`barnabas.internal.v1\`, and the wording of messages and lo
 
 /** `load(workspace, module)` requires compiled code. */
 export function referencePages(root, load) {
-  const pages = { ...explainedPages(load), 'commands.md': commandsPage(load), 'grpc.md': grpcPage(root), 'chart.md': chartPage(root) };
+  const pages = {
+    ...explainedPages(load),
+    'commands.md': commandsPage(load),
+    'grpc.md': grpcPage(root),
+    'chart.md': chartPage(root),
+  };
   const links = Object.entries(pages).map(([file, text]) => `- [${/^# (.*)$/m.exec(text)[1]}](${file})`);
   for (const name of Object.keys(LIBRARIES)) pages[`typescript-${name}.md`] = libraryPage(root, name);
   pages['README.md'] = page(
@@ -34,7 +39,10 @@ export function referencePages(root, load) {
     'These pages are generated from the code. `barnabas explain NAME` looks up a key, option, error or metric in the terminal.',
     links.join('\n'),
     '## TypeScript API',
-    table(['Package', 'Contents'], Object.entries(LIBRARIES).map(([name, about]) => [`[@barnabas/${name}](typescript-${name}.md)`, about])),
+    table(
+      ['Package', 'Contents'],
+      Object.entries(LIBRARIES).map(([name, about]) => [`[@barnabas/${name}](typescript-${name}.md)`, about]),
+    ),
     '## Public API',
     PUBLIC_API,
   );

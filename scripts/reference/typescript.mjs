@@ -28,8 +28,10 @@ function exportsOf(root, file) {
     if (ts.isExportDeclaration(statement)) {
       const { exportClause, moduleSpecifier } = statement;
       const target = moduleSpecifier && resolve(root, file, moduleSpecifier.text);
-      if (exportClause !== undefined && ts.isNamespaceExport(exportClause)) found.set(exportClause.name.text, undefined);
-      else if (exportClause === undefined) for (const entry of target ? exportsOf(root, target) : []) found.set(...entry);
+      if (exportClause !== undefined && ts.isNamespaceExport(exportClause))
+        found.set(exportClause.name.text, undefined);
+      else if (exportClause === undefined)
+        for (const entry of target ? exportsOf(root, target) : []) found.set(...entry);
       else {
         for (const { name, propertyName = name } of exportClause.elements) {
           found.set(name.text, target && exportsOf(root, target).get(propertyName.text));
@@ -49,16 +51,24 @@ const docOf = (node) => ts.getJSDocCommentsAndTags(node).findLast(ts.isJSDoc);
 /** The description of a declaration, and its @example blocks. */
 function textOf(node) {
   const doc = docOf(node);
-  const tags = (name) => (doc?.tags ?? []).filter((tag) => tag.tagName.text === name).map((tag) => ts.getTextOfJSDocComment(tag.comment) ?? '');
+  const tags = (name) =>
+    (doc?.tags ?? [])
+      .filter((tag) => tag.tagName.text === name)
+      .map((tag) => ts.getTextOfJSDocComment(tag.comment) ?? '');
   const deprecated = tags('deprecated').map((text) => `Deprecated. ${text}`);
   const fenced = (text) => (text.trim().startsWith('```') ? text.trim() : `\`\`\`ts\n${text.trim()}\n\`\`\``);
-  return { description: prose([ts.getTextOfJSDocComment(doc?.comment) ?? '', ...deprecated].join(' ')), examples: tags('example').map(fenced) };
+  return {
+    description: prose([ts.getTextOfJSDocComment(doc?.comment) ?? '', ...deprecated].join(' ')),
+    examples: tags('example').map(fenced),
+  };
 }
 
 /** A declaration on one line, without its body, members, initializer and inner comments. */
 function signatureOf(node) {
   const hasMembers = ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node);
-  const end = hasMembers ? node.members.pos - 1 : (node.body?.pos ?? (node.initializer ? node.initializer.pos - 1 : node.end));
+  const end = hasMembers
+    ? node.members.pos - 1
+    : (node.body?.pos ?? (node.initializer ? node.initializer.pos - 1 : node.end));
   return node
     .getSourceFile()
     .text.slice(node.getStart(), end)
@@ -77,12 +87,17 @@ const isPublic = (member) =>
 function sectionOf(name, node) {
   if (node === undefined) return [`## ${name}`, 'Re-exported from another module.'];
   const { description, examples } = textOf(node);
-  const members = (node.members ?? []).filter(isPublic).map((member) => [code(signatureOf(member)), textOf(member).description]);
+  const members = (node.members ?? [])
+    .filter(isPublic)
+    .map((member) => [code(signatureOf(member)), textOf(member).description]);
   return [`## ${name}`, code(signatureOf(node)), description, examples, table(['Member', 'Description'], members)];
 }
 
 export function libraryPage(root, name) {
   const exported = [...exportsOf(root, path.join(root, 'packages', name, 'src/index.ts'))];
   exported.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
-  return page(`@barnabas/${name}`, exported.map(([exportedName, node]) => sectionOf(exportedName, node)));
+  return page(
+    `@barnabas/${name}`,
+    exported.map(([exportedName, node]) => sectionOf(exportedName, node)),
+  );
 }
