@@ -8,6 +8,8 @@ testScenario(clusterScenario, {
   caughtAt: {
     'truncate-to-high-watermark': 1,
     'trust-older-disks': 3,
+    'never-refill-controllers': 4,
+    'out-of-files-is-final': 15,
     'unclassified-read-errors': 6,
     'acknowledge-before-fsync': 1,
     'admit-by-the-watermark-alone': 129,
