@@ -4,7 +4,7 @@
  *
  *   exclusive   a record is given to another only when its lock has ended, or its consumer has let it go or is gone
  *   order       of the records with one key one is given out at a time
- *   counts      the next delivery of a record has the next number, unless it was given back untouched
+ *   counts      the next delivery of a record has the next number, unless it was given back or never started
  */
 import type { ShareShard } from '@barnabas/broker/parts';
 import { v1 } from '@barnabas/protocol';
@@ -25,8 +25,17 @@ interface Hold extends Dispatch {
   readonly memberId: string;
   readonly keyHash: number;
   lockedUntilMs: number;
-  end: 'none' | 'answered' | 'given back' | 'broken off';
+  end: 'none' | 'answered' | 'given back' | 'broken off' | 'timed out';
 }
+
+/** A delivery without an acknowledgement counts only if its consumer had started the record. */
+const COUNTED_ATTEMPTS: Readonly<Record<Hold['end'], readonly number[]>> = {
+  answered: [1],
+  'timed out': [1],
+  'given back': [0],
+  'broken off': [0, 1],
+  none: [0, 1],
+};
 
 export interface HoldsParts {
   readonly groups: readonly QueueGroupPlan[];
@@ -41,7 +50,7 @@ export class Holds {
     shard: ShareShard,
     private readonly parts: HoldsParts,
   ) {
-    const { dispatch, acknowledge, leave } = shard;
+    const { dispatch, acknowledge, expire, leave } = shard;
     const { judge } = parts;
     shard.dispatch = (groupId, now) => {
       const decision = dispatch.call(shard, groupId, now);
@@ -65,6 +74,10 @@ export class Holds {
       }
       return decision;
     };
+    shard.expire = (now) => {
+      this.#markTimeouts(shard, now.monotonicMs);
+      return expire.call(shard, now);
+    };
     shard.leave = (groupId, memberId, isBroken, now) => {
       for (const hold of this.#holds.values()) {
         if (hold.groupId !== groupId || hold.memberId !== memberId || hold.end !== 'none') continue;
@@ -77,6 +90,19 @@ export class Holds {
       }
       return decision;
     };
+  }
+
+  /** Marks the started records whose locks have expired. Each of these deliveries must count. */
+  #markTimeouts(shard: ShareShard, nowMs: number): void {
+    for (const group of shard.groups()) {
+      for (const partition of group.partitions()) {
+        for (const entry of partition.endedLocks(nowMs)) {
+          if (entry.isOnItsWay || entry.holder?.backlog.hasStarted(entry) !== true) continue;
+          const hold = this.#holds.get(`${group.groupId}/${partition.place.partition}/${entry.offset}`);
+          if (hold?.end === 'none' && hold.lockedUntilMs <= nowMs) hold.end = 'timed out';
+        }
+      }
+    }
   }
 
   #lockMs(groupId: string): number {
@@ -97,9 +123,13 @@ export class Holds {
           leftMs: before.lockedUntilMs - nowMs,
         });
       }
-      const expected = before.deliveryCount + (before.end === 'given back' ? 0 : 1);
-      if (deliveryCount !== expected) {
-        throw new Violation('counts', 'a delivery has the wrong number', { ...facts, expected, end: before.end });
+      const expected = COUNTED_ATTEMPTS[before.end].map((attempts) => before.deliveryCount + attempts);
+      if (!expected.includes(deliveryCount)) {
+        throw new Violation('counts', 'a delivery has the wrong number', {
+          ...facts,
+          expected: expected.join(' or '),
+          end: before.end,
+        });
       }
     }
     for (const other of this.#holds.values()) {
