@@ -211,8 +211,8 @@ it('loses no more by damage than a store in clear text does', async () => {
   await writeFile(join(location, name), bytes);
   await expect(stores(FIRST).open(location)).rejects.toMatchObject({
     kind: 'corrupt',
-    neighbours: { after: { key: Buffer.from('k1'), value: Buffer.from('value 1') } },
+    neighbours: { after: { key: Buffer.from('k0'), value: Buffer.from('value 0') } },
   });
   await stores(FIRST).salvage(location);
-  expect(await all(stores(FIRST))).toEqual([1, 2, 3, 4, 5, 6, 7].map((at) => `k${at}=value ${at}`));
+  expect(await all(stores(FIRST))).toEqual([0, 1, 2, 3, 4, 5, 6, 7].map((at) => `k${at}=value ${at}`));
 });

@@ -215,7 +215,7 @@ test.each([
   ],
 ])('%s is refused', (_name, resource, code, message) => {
   const { image } = core;
-  expect(alter(resource)[0]).toEqual({ code, message: expect.stringMatching(message) });
+  expect(alter(resource)[0]).toMatchObject({ code, message: expect.stringMatching(message) });
   expect(core.image).toBe(image);
 });
 

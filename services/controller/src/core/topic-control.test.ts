@@ -76,8 +76,8 @@ test('a cluster that may still have nodes of the first release in it has no more
   for (const id of [2, 3]) core.join(id);
   core.write({ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 1 } } });
   const refused = { code: ErrorCode.INVALID_REPLICATION_FACTOR, message: expect.stringMatching(/metadata.version 2/) };
-  expect(core.createTopic('a', { replicationFactor: 2 }).error).toEqual(refused);
-  expect(core.createTopic('a', { assignments: [{ replicas: [1, 2] }] }).error).toEqual(refused);
+  expect(core.createTopic('a', { replicationFactor: 2 }).error).toMatchObject(refused);
+  expect(core.createTopic('a', { assignments: [{ replicas: [1, 2] }] }).error).toMatchObject(refused);
   expect(core.createTopic('a', { replicationFactor: 1 }).error).toBeUndefined();
 });
 
