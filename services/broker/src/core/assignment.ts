@@ -1,15 +1,13 @@
-/**
- * What the metadata log says of one partition that this broker holds a replica of.
- */
+/** The metadata of a partition for which this broker hosts a replica. */
 
-/** The topic's settings that count before a log is asked; the log gets the rest. */
+/** Topic settings that apply before a request reaches the log. The log handles the others. */
 export interface ReplicaConfig {
   readonly 'min.insync.replicas': number;
   readonly 'key.schema.validation'?: 'none' | 'subject' | 'registered';
   readonly 'value.schema.validation'?: 'none' | 'subject' | 'registered';
 }
 
-/** Records that are gone; an offset is undefined where it is not known. */
+/** A range of lost records. An offset is undefined if it is unknown. */
 export interface LostOffsets {
   readonly fromOffset: number | undefined;
   /** Exclusive. */
@@ -28,30 +26,33 @@ export interface Assignment {
   readonly partitionEpoch: number;
   /** Out of the ISR, but known to hold everything committed (KIP-966). */
   readonly eligibleLeaderReplicas: readonly number[];
-  /** What this broker's replica has lost, where no other is known to have it. */
+  /** Records that this broker's replica has lost and that no other replica is known to have. */
   readonly lost?: (LostOffsets & { readonly isAccepted: boolean }) | undefined;
   readonly config: ReplicaConfig;
-  /** Its records come from another cluster, and from nowhere else. */
+  /** The partition accepts records only from its source cluster. */
   readonly isMirror?: boolean;
-  /** Records that the source of a mirror does not have: see MirrorPartitionImage. */
+  /** Truncation point for records that the mirror's source does not have. See MirrorPartitionImage. */
   readonly cut?: LogCut | undefined;
 }
 
-/** A log that ends behind `offset` and has no batch of `leaderEpoch` or a later one is cut there before it leads. */
+/**
+ * Before a replica leads, its log is truncated to `offset` if it extends past that offset and has no batch from
+ * `leaderEpoch` or later.
+ */
 export interface LogCut {
   readonly offset: number;
   readonly leaderEpoch: number;
 }
 
 export type AssignmentChange =
-  /** New here, or changed. */
+  /** The replica is new on this broker, or its metadata has changed. */
   | { readonly kind: 'assign'; readonly assignment: Assignment }
-  /** The topic is gone, or the replica has moved to another broker. */
+  /** The topic was deleted, or the replica was reassigned to another broker. */
   | {
       readonly kind: 'unassign';
       readonly topicId: string;
       readonly partition: number;
       readonly deleted: boolean;
-      /** No record says that the topic was deleted: the metadata may have lost it. */
+      /** The topic disappeared without a deletion record, so the metadata may have lost it. */
       readonly isUnexplained?: boolean;
     };

@@ -1,9 +1,9 @@
 /**
- * What goes into the replica manager and what comes out of it. Events are facts: something was
- * asked, something has happened. Effects are orders to the runtime, to be carried out in their
- * order before the next event. One event and one list of effects for a batch, whatever it holds.
+ * Inputs and outputs of the replica manager. An event reports a request or something that has happened. An effect is a
+ * command for the runtime, which must execute all effects in order before the next event. A batch takes one event and
+ * one list of effects, regardless of its contents.
  *
- * `now` is monotonic milliseconds.
+ * `now` is in monotonic milliseconds.
  */
 import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -14,17 +14,17 @@ import type { BrokerView } from './leader-state.js';
 import type { OpenedLog, Partition } from './partition.js';
 import type { PendingProduce, ProduceInput, ProduceOutcome } from './pending-produce.js';
 
-/** A leader's batches; the core only passes them on. */
+/** Batches from the leader, opaque to the core. */
 export interface ReplicatedData {
   readonly bytes: Uint8Array;
 }
 
 export type ReplicaEvent<Token> =
-  /** The metadata log says what this broker holds. */
+  /** This broker's replica assignments have changed in the metadata log. */
   | { readonly type: 'assigned'; readonly changes: readonly AssignmentChange[]; readonly now: number }
-  /** The metadata log says which brokers there are. */
+  /** The current brokers, according to the metadata log. */
   | { readonly type: 'brokers'; readonly brokers: ReadonlyMap<number, BrokerView> }
-  /** The broker is registered and unfenced: replication begins. Until then it follows no leader and proposes no ISR. */
+  /** The broker is registered and unfenced. Until then it neither follows leaders nor proposes ISR changes. */
   | { readonly type: 'started' }
   /** A partition's log is about to be used. */
   | { readonly type: 'wanted'; readonly partition: Partition<Token> }
@@ -34,12 +34,12 @@ export type ReplicaEvent<Token> =
       readonly partition: Partition<Token>;
       readonly logStartOffset: number;
       readonly logEndOffset: number;
-      /** As checkpointed; only a lower bound. */
+      /** The checkpointed value, which is only a lower bound. */
       readonly highWatermark: number;
       readonly transactions?: OpenedLog['transactions'];
     }
   | { readonly type: 'produce'; readonly partition: Partition<Token>; readonly input: ProduceInput<Token> }
-  /** An append effect has been carried out: offsets are assigned, nothing is promised yet. */
+  /** An `append` effect has been executed. Offsets are assigned, but the batches are not durable yet. */
   | {
       readonly type: 'appended';
       readonly partition: Partition<Token>;
@@ -48,73 +48,73 @@ export type ReplicaEvent<Token> =
       /** Exclusive. */
       readonly endOffset: number;
       readonly logAppendTimeMs: number;
-      /** The log had these batches before and has answered with where they are. */
+      /** The batches were already in the log, and the offsets are those of the original append. */
       readonly duplicate: boolean;
     }
-  /** The log has refused an append and is as it was. */
+  /** The log rejected an append and is unchanged. */
   | {
       readonly type: 'refused';
       readonly partition: Partition<Token>;
       readonly produce: PendingProduce<Token>;
       readonly error: BarnabasError;
     }
-  /** Everything below is as durable as flush.messages asks. */
+  /** All records below `endOffset` are as durable as flush.messages requires. */
   | { readonly type: 'stable'; readonly partition: Partition<Token>; readonly endOffset: number }
-  /** Old records are gone. */
+  /** Old records have been deleted. */
   | { readonly type: 'logStartMoved'; readonly partition: Partition<Token>; readonly logStartOffset: number }
-  /** The log cannot be used any more. */
+  /** The log is no longer usable. */
   | {
       readonly type: 'logFailed';
       readonly partition: Partition<Token>;
       readonly reason: string;
-      /** What is on disk is not what was written: opening it again would not help. */
+      /** The data on disk differs from what was written, so reopening the log would not help. */
       readonly corrupt: boolean;
-      /** What is known of records that are gone, where it is corrupt. */
+      /** For a corrupt log, the lost offsets as far as they are known. */
       readonly lost?: LostOffsets;
-      /** The disk was full: the log can be used again once there is room. */
+      /** The disk was full. The log is usable again once there is free space. */
       readonly isPassing?: boolean;
     }
-  /** A log whose disk was full may be tried again. */
+  /** Retry a log that failed because its disk was full. */
   | { readonly type: 'reopen'; readonly partition: Partition<Token> }
-  /** The controller knows that the replica is offline; the metadata log shows it at this offset. */
+  /** The controller has recorded the replica as offline, at this offset of the metadata log. */
   | { readonly type: 'offlineReported'; readonly partition: Partition<Token>; readonly metadataOffset: number }
   /** The metadata log has been applied up to this offset. */
   | { readonly type: 'caughtUp'; readonly metadataOffset: number }
-  /** Time has passed: deadlines are due. */
+  /** The timer has fired: expire entries that are past their deadline. */
   | { readonly type: 'tick'; readonly now: number }
 
-  // The leader's part.
+  // Leader events.
 
-  /** A follower asks to be sent a partition. */
+  /** A follower subscribes to a partition. */
   | {
       readonly type: 'followed';
       readonly partition: Partition<Token>;
       readonly follow: Follow;
       readonly sink: FollowSink;
     }
-  /** It does not any more. */
+  /** A follower unsubscribes. */
   | {
       readonly type: 'unfollowed';
       readonly partition: Partition<Token>;
       readonly brokerId: number;
       readonly sink: FollowSink;
     }
-  /** A follower has everything below on its disk, and its log begins there. */
+  /** A follower reports its durable log end offset and its log start offset. */
   | {
       readonly type: 'followerProgress';
       readonly partition: Partition<Token>;
       readonly brokerId: number;
-      /** On which it was said: of another than the follower's current one it does not count. */
+      /** The sink on which the report arrived. Reports on any but the follower's current sink are ignored. */
       readonly sink: FollowSink;
       readonly logEndOffset: number;
       readonly logStartOffset: number;
-      /** Its disk has no room for more. */
+      /** The follower's disk is full. */
       readonly isFull?: boolean | undefined;
       readonly now: number;
     }
-  /** Time to look for followers that lag. */
+  /** Periodic check for lagging followers. */
   | { readonly type: 'isrCheck'; readonly now: number }
-  /** What became of a proposal. */
+  /** The outcome of an ISR proposal. */
   | {
       readonly type: 'isrAnswered';
       readonly partition: Partition<Token>;
@@ -123,23 +123,23 @@ export type ReplicaEvent<Token> =
       readonly now: number;
     }
 
-  // The follower's part.
+  // Follower events.
 
-  /** There is a stream to the leader: the partition may ask. */
+  /** A stream to the leader is open, so the partition can send its Follow request. */
   | { readonly type: 'linked'; readonly partition: Partition<Token> }
-  /** The stream on which this handle was asked is gone. */
+  /** The stream that carried the request with this handle has closed. */
   | { readonly type: 'unlinked'; readonly partition: Partition<Token>; readonly handle: number }
-  /** The leader has answered where the logs part. */
+  /** The leader has reported whether and where the logs diverge. */
   | {
       readonly type: 'positioned';
       readonly partition: Partition<Token>;
       readonly handle: number;
       readonly position: FollowPosition;
       readonly mark: LeaderMark;
-      /** What the own log has for the epoch of a diverging position. */
+      /** The local log's end offset for the epoch of a diverging position. */
       readonly own: EpochEndOffset | undefined;
     }
-  /** Batches have come. */
+  /** Batches have arrived from the leader. */
   | {
       readonly type: 'batches';
       readonly partition: Partition<Token>;
@@ -147,33 +147,33 @@ export type ReplicaEvent<Token> =
       readonly batches: ReplicatedData;
       readonly mark: LeaderMark;
     }
-  /** They have been appended. */
+  /** The leader's batches have been appended. */
   | {
       readonly type: 'replicated';
       readonly partition: Partition<Token>;
       readonly handle: number;
       readonly endOffset: number;
     }
-  /** The leader says how far it is. */
+  /** The leader reports its current offsets. */
   | {
       readonly type: 'marked';
       readonly partition: Partition<Token>;
       readonly handle: number;
       readonly mark: LeaderMark;
     }
-  /** The leader has refused or ended it, or has sent what does not fit. */
+  /** The leader has rejected or ended the subscription, or has sent batches that do not fit the log. */
   | { readonly type: 'followEnded'; readonly partition: Partition<Token>; readonly handle: number }
-  /** A pause is over. */
+  /** The retry backoff has elapsed. */
   | { readonly type: 'paused'; readonly partition: Partition<Token>; readonly handle: number };
 
 export type ReplicaEffect<Token> =
-  /** Open the log; answer with `opened` or `logFailed`. */
+  /** Open the log, then send `opened` or `logFailed`. */
   | { readonly type: 'openLog'; readonly partition: Partition<Token> }
   /** The log is open and offsets are known: reads may begin. */
   | { readonly type: 'online'; readonly partition: Partition<Token> }
   /**
-   * Append now. `appended` or `refused` goes in before any other event, so that nothing can change
-   * between the decision and the append; `stable` or `logFailed` follows when the disk has spoken.
+   * Append synchronously. Send `appended` or `refused` before any other event, so that no state changes between the
+   * decision and the append. Send `stable` or `logFailed` when the disk write completes.
    */
   | {
       readonly type: 'append';
@@ -182,20 +182,20 @@ export type ReplicaEffect<Token> =
       readonly leaderEpoch: number;
     }
   /**
-   * The source of this mirror has other records: cut the log at `cut.offset` unless it has batches of
-   * `cut.leaderEpoch` or later; answer with `opened` or `logFailed`.
+   * The mirror has diverged from its source. Truncate the log to `cut.offset` unless it has batches from
+   * `cut.leaderEpoch` or later, then send `opened` or `logFailed`.
    */
   | { readonly type: 'cutLog'; readonly partition: Partition<Token>; readonly cut: LogCut }
-  /** More is readable. */
+  /** The high watermark has advanced, so more records are readable. */
   | { readonly type: 'highWatermark'; readonly partition: Partition<Token> }
-  /** Clients and followers that read this partition here must get this error, and stop. */
+  /** Fail all clients and followers that read this partition from this broker with the given error. */
   | { readonly type: 'unavailable'; readonly partition: Partition<Token>; readonly error: BarnabasError }
   | { readonly type: 'closeLog'; readonly partition: Partition<Token> }
-  /** Tell the controller that the replica is offline; answer with `offlineReported`. */
+  /** Report the replica to the controller as offline, then send `offlineReported`. */
   | { readonly type: 'reportOffline'; readonly partition: Partition<Token>; readonly leaderEpoch: number }
   /**
-   * Open the log again, after deleting it if it was corrupt, and after a pause that grows with the attempts; answer
-   * with `opened` or `logFailed`.
+   * Reopen the log after a backoff that grows with `attempt`, deleting it first if it was corrupt. Then send `opened`
+   * or `logFailed`.
    */
   | {
       readonly type: 'reviveLog';
@@ -203,74 +203,76 @@ export type ReplicaEffect<Token> =
       readonly corrupt: boolean;
       readonly attempt: number;
     }
-  /** Send `reopen` after a pause that grows with the attempts. */
+  /** Send `reopen` after a backoff that grows with `attempt`. */
   | { readonly type: 'reopenLater'; readonly partition: Partition<Token>; readonly attempt: number }
-  /** The replica does not belong here any more: close the log and remove it from disk. */
+  /** The replica is no longer assigned to this broker. Close the log and delete it from disk. */
   | {
       readonly type: 'deleteLog';
       readonly partition: Partition<Token>;
-      /** Put its files aside: the metadata may have lost the topic. */
+      /** Move the files aside instead of deleting them, because the metadata may have lost the topic. */
       readonly isKept: boolean;
     }
   | { readonly type: 'respond'; readonly token: Token; readonly outcome: ProduceOutcome }
-  /** Send `tick` at this time (monotonic milliseconds); replaces an earlier wish. */
+  /** Send `tick` at this time (monotonic milliseconds). Replaces any earlier `wakeAt`. */
   | { readonly type: 'wakeAt'; readonly at: number }
 
-  // The leader's part.
+  // Leader effects.
 
-  /** Look up where the logs part and tell the follower, in this turn. */
+  /** Find where the logs diverge and respond to the follower, within this turn. */
   | {
       readonly type: 'position';
       readonly partition: Partition<Token>;
       readonly follow: Follow;
       readonly sink: FollowSink;
     }
-  /** Tell a follower that it is served no longer. */
+  /** End a follower's subscription with an error. */
   | { readonly type: 'endFollow'; readonly sink: FollowSink; readonly error: BarnabasError }
-  /** Tell the controller; answer with `isrAnswered`. A proposal that is `again` waits a little. */
+  /** Send the proposal to the controller, then send `isrAnswered`. A retry (`again`) is briefly delayed. */
   | {
       readonly type: 'proposeIsr';
       readonly partition: Partition<Token>;
       readonly proposal: IsrProposal;
       readonly again: boolean;
     }
-  /** Committed ISR, log starts of followers, or who serves: what waits for those may go on. */
+  /** The committed ISR, a follower's log start offset or the set of serving brokers has changed. Wake any waiters. */
   | { readonly type: 'replicasMoved'; readonly partition: Partition<Token> }
   /** The ISR has changed; for metrics and logs. */
   | { readonly type: 'isrChanged'; readonly partition: Partition<Token>; readonly from: readonly number[] }
 
-  // The follower's part.
+  // Follower effects.
 
-  /** Send `linked` as soon as there is a stream to the leader. Doing it twice is harmless. */
+  /** Send `linked` as soon as a stream to the leader is open. Idempotent. */
   | { readonly type: 'attach'; readonly partition: Partition<Token>; readonly leader: number }
-  /** No stream to that leader is needed for this partition any more. */
+  /** This partition no longer needs a stream to that leader. */
   | { readonly type: 'detach'; readonly partition: Partition<Token>; readonly leader: number }
-  /** Ask the leader where the logs part, with what the log says of its end now. */
+  /** Send the leader a Follow request with the log's current end, to learn whether the logs diverge. */
   | { readonly type: 'ask'; readonly partition: Partition<Token>; readonly handle: number }
-  /** Bring the log to this end; answer with `opened` or `logFailed`. */
+  /** Truncate the log to this end offset, then send `opened` or `logFailed`. */
   | { readonly type: 'truncateLog'; readonly partition: Partition<Token>; readonly to: number }
-  /** Empty the log, which then begins at `at`; answer with `opened` or `logFailed`. */
+  /** Empty the log and restart it at offset `at`, then send `opened` or `logFailed`. */
   | {
       readonly type: 'restartLog';
       readonly partition: Partition<Token>;
       readonly at: number;
       readonly source?: CopySource;
     }
-  /** Append a leader's batches now; `replicated`, `followEnded` or `logFailed` goes in before any other event. */
+  /**
+   * Append the leader's batches synchronously. Send `replicated`, `followEnded` or `logFailed` before any other event.
+   */
   | {
       readonly type: 'replicate';
       readonly partition: Partition<Token>;
       readonly handle: number;
       readonly batches: ReplicatedData;
     }
-  /** Tell the leader the stable end and the log start, as they are when the message leaves. */
+  /** Report the stable end offset and the log start offset to the leader, as of the time the message is sent. */
   | { readonly type: 'acknowledge'; readonly partition: Partition<Token>; readonly handle: number }
-  /** Cut off what is below; answer with `logStartMoved`. */
+  /** Delete records below this offset, then send `logStartMoved`. */
   | { readonly type: 'followLogStart'; readonly partition: Partition<Token>; readonly logStartOffset: number }
-  /** Send `paused` after a pause that grows with the attempts. */
+  /** Send `paused` after a backoff that grows with `attempt`. */
   | { readonly type: 'pause'; readonly partition: Partition<Token>; readonly handle: number; readonly attempt: number };
 
-/** Takes the effects of an event in their order. */
+/** Receives the effects of an event in order. */
 export type Emit<Token> = (effect: ReplicaEffect<Token>) => void;
 
 export type EventOf<Token, T extends ReplicaEvent<Token>['type']> = Extract<ReplicaEvent<Token>, { type: T }>;

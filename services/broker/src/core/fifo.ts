@@ -1,15 +1,15 @@
 /**
- * A first-in, first-out queue whose entries keep their sequence number, so that a cursor can point
- * into it while entries leave at the head. Push, shift and look-up cost the same however long it is.
+ * A FIFO queue whose entries keep a sequence number, so that a cursor stays valid while entries are removed from the
+ * head. Push, shift and lookup take amortized constant time.
  */
 import { assert } from '@barnabas/common';
 
-/** Below this many dead slots at the front, moving the rest is not worth it. */
+/** Compaction is not worthwhile with fewer dead slots than this. */
 const COMPACT_FROM = 64;
 
 export class Fifo<T> {
   readonly #slots: (T | undefined)[] = [];
-  /** Slots at the front whose entries have left. */
+  /** Number of leading slots whose entries have been removed. */
   #dead = 0;
   #headSequence = 0;
 
@@ -31,7 +31,7 @@ export class Fifo<T> {
     this.#slots.push(entry);
   }
 
-  /** The entry with this sequence number; undefined beyond the tail. It must not have left. */
+  /** Returns the entry with this sequence number, or undefined past the tail. It must not have been removed. */
   at(sequence: number): T | undefined {
     assert(sequence >= this.#headSequence, 'an entry that has left cannot be looked up', { sequence });
     return this.#slots[this.#dead + sequence - this.#headSequence];
@@ -58,7 +58,7 @@ export class Fifo<T> {
     return entry;
   }
 
-  /** Takes everything out, in order. */
+  /** Removes and returns all entries, in order. */
   drain(): T[] {
     const entries: T[] = [];
     for (let entry = this.shift(); entry !== undefined; entry = this.shift()) entries.push(entry);

@@ -1,34 +1,34 @@
 /**
- * One partition as a follower of one leader in one leader epoch: what it waits for. Each leader and epoch gets a
- * new state; messages for an earlier one bear another handle and are dropped.
+ * The state of a partition that follows one leader in one leader epoch. Each new leader or epoch gets a new state.
+ * Messages for an earlier state carry a different handle and are dropped.
  *
  *   idle        the log is not online                          -> attached
- *   attached    waits for a stream to the leader               -> asking
- *   asking      has said where its log ends                    -> fetching, pausing, idle (truncation)
- *   fetching    logs agree; batches come                       -> pausing
- *   pausing     was refused; asks again after a while          -> attached
- * A stream that breaks takes asking, fetching and pausing back to attached.
+ *   attached    waiting for a stream to the leader             -> asking
+ *   asking      has sent its log end in a Follow request       -> fetching, pausing, idle (truncation)
+ *   fetching    the logs match; receiving batches              -> pausing
+ *   pausing     rejected; retries after a backoff              -> attached
+ * If the stream breaks, asking, fetching and pausing return to attached.
  * Protocol: docs/protocols/replication.md, section 5.
  */
 
 export type FollowerPhase = 'idle' | 'attached' | 'asking' | 'fetching' | 'pausing';
 
-/** No question is open. */
+/** No Follow request is outstanding. */
 export const NO_HANDLE = 0;
 
 export class FollowerState {
   phase: FollowerPhase = 'idle';
-  /** Of the question that is open or has been agreed on. */
+  /** Handle of the outstanding or accepted Follow request. */
   handle = NO_HANDLE;
-  /** Refusals in a row. */
+  /** Number of consecutive rejections. */
   attempts = 0;
-  /** The leader's high watermark, as it last said. */
+  /** The high watermark last reported by the leader. */
   leaderHighWatermark = -1;
-  /** The leader's log end, as it last said. */
+  /** The log end offset last reported by the leader. */
   leaderLogEndOffset = -1;
-  /** The leader's log start, as it last said. */
+  /** The log start offset last reported by the leader. */
   leaderLogStartOffset = -1;
-  /** Up to where the log is being cut off at its start. */
+  /** The offset to which the local log start is being advanced. */
   logStartAsked = -1;
 
   constructor(
@@ -36,7 +36,7 @@ export class FollowerState {
     readonly leaderEpoch: number,
   ) {}
 
-  /** Whether what has come belongs to the question that is open. */
+  /** Whether an incoming message belongs to the current request and phase. */
   expects(phase: FollowerPhase, handle: number): boolean {
     return this.phase === phase && this.handle === handle;
   }

@@ -1,4 +1,4 @@
-/** The replica manager, pure: see replica-manager.ts. */
+/** The pure core of the replica manager. See replica-manager.ts. */
 export * from './assignment.js';
 export * from './assignments.js';
 export * from './events.js';

@@ -1,8 +1,7 @@
 /**
- * The leader's part: followers that ask and acknowledge, the high watermark, and the in-sync set.
+ * Leader logic: handles followers' requests and acknowledgements, and maintains the high watermark and the ISR.
  *
- * Does not own: what a leader knows of its followers (leader-state.ts), how a proposal gets to the
- * controller (runtime/isr-proposals.ts).
+ * Does not own: per-follower state (leader-state.ts) or sending proposals to the controller (runtime/isr-proposals.ts).
  * Protocol: docs/protocols/replication.md, section 4.
  */
 import type { BarnabasError } from '@barnabas/protocol';
@@ -26,7 +25,7 @@ export class LeaderControl<Token> {
 
   constructor(private readonly options: LeaderControlOptions<Token>) {}
 
-  /** From here on the in-sync set may be changed. */
+  /** Enables ISR changes. */
   start(): void {
     this.#started = true;
   }
@@ -43,33 +42,36 @@ export class LeaderControl<Token> {
 
   unfollowed({ partition, brokerId, sink }: EventOf<Token, 'unfollowed'>): void {
     const follower = partition.leading?.follower(brokerId);
-    // What the follower has acknowledged stays true, but it cannot join the ISR until it follows again.
+    // The follower's acknowledged offsets remain valid, but it cannot join the ISR until it follows again.
     if (follower?.sink === sink) follower.sink = undefined;
   }
 
   progress(event: EventOf<Token, 'followerProgress'>): void {
     const { partition, brokerId, sink, logEndOffset, logStartOffset, isFull = false, now } = event;
     const follower = partition.leading?.follower(brokerId);
-    // Said on an earlier stream, or in an earlier epoch: that log may not be there any more.
+    // Ignore reports from an earlier stream or epoch: the log they describe may no longer exist.
     if (follower === undefined || follower.sink !== sink || partition.log.kind !== 'online') return;
     const startBefore = follower.logStartOffset;
     follower.acknowledged(logEndOffset, logStartOffset, partition.logEndOffset, now);
     follower.isFull = isFull;
     this.commit(partition);
-    // Producers would wait for replica.lag.time.max.ms for what the follower cannot take.
+    // Remove a follower with a full disk now. Otherwise producers would wait for replica.lag.time.max.ms.
     if (isFull) this.check(partition, now);
     else this.admit(partition);
     if (logStartOffset !== startBefore) this.options.emit({ type: 'replicasMoved', partition });
   }
 
-  /** Moves the high watermark as far as the ISR allows, answers what that satisfies, tells readers. */
+  /** Advances the high watermark as far as the ISR allows, completes the satisfied entries and notifies readers. */
   commit(partition: Partition<Token>): void {
     if (!partition.advanceHighWatermark()) return;
     this.options.produce.committed(partition);
     this.options.emit({ type: 'highWatermark', partition });
   }
 
-  /** Proposes everybody who may join now; and the ISR as it is where it is to say that this replica can be used. */
+  /**
+   * Proposes adding all followers that may join the ISR. After an accepted data loss it proposes even an unchanged ISR,
+   * which tells the controller that this replica is usable.
+   */
   admit(partition: Partition<Token>): void {
     const { leading } = partition;
     if (leading === undefined || !this.#started || partition.log.kind !== 'online') return;
@@ -90,14 +92,14 @@ export class LeaderControl<Token> {
 
   answered({ partition, proposal, answer, now }: EventOf<Token, 'isrAnswered'>): void {
     const { leading } = partition;
-    // Of an earlier epoch, or overtaken by the metadata log.
+    // The proposal is from an earlier epoch, or the metadata log has superseded it.
     if (leading === undefined || leading.isr.pending !== proposal) return;
     if (answer.kind !== 'committed') {
       const again = leading.isr.answered(answer, leading.memberOf);
       if (again !== undefined) this.options.emit({ type: 'proposeIsr', partition, proposal: again, again: true });
       return;
     }
-    // With another leader or epoch the metadata log says what this means; until then the change counts.
+    // If the leader or epoch differs, wait for the metadata log. The change stays pending until then.
     if (answer.leader !== partition.leader || answer.leaderEpoch !== partition.leaderEpoch) return;
     if (answer.partitionEpoch <= partition.partitionEpoch) return;
     const from = partition.isr;
@@ -105,9 +107,9 @@ export class LeaderControl<Token> {
     this.isrCommitted(partition, from);
   }
 
-  /** The committed ISR, or the replicas, are others now. */
+  /** Called when the committed ISR or the replica set has changed. */
   isrCommitted(partition: Partition<Token>, from: readonly number[]): void {
-    // A smaller ISR, or one that is large enough again, may allow what another held back.
+    // The high watermark may now advance, if the ISR has shrunk or has reached its minimum size again.
     this.commit(partition);
     this.admit(partition);
     if (from.length !== partition.isr.length || from.some((id) => !partition.isr.includes(id))) {
@@ -144,7 +146,7 @@ function followRefusal<Token>(partition: Partition<Token>, follow: Follow): Barn
   if (follow.brokerEpoch < follower.brokerEpoch) {
     return refusals.staleFollower(follow.brokerId, follow.brokerEpoch, follower.brokerEpoch);
   }
-  // Race 9: it may not have heard yet that it was removed and added again.
+  // Race 9: the follower may not know yet that it was removed and added again.
   if (follow.partitionEpoch < follower.notBefore) return superseded(partition);
   if (partition.log.kind === 'offline') return refusals.offline(partition, partition.log.reason);
   if (partition.log.kind !== 'online') return refusals.replicaNotReady(partition, 'its log is being opened');

@@ -1,36 +1,39 @@
 /**
- * Replicas whose log has failed. The controller is told of them. A log is opened again, or an empty one in place of a
- * corrupt one, once the replica is in neither the ISR nor the eligible replicas. Never before: a log that has lost
- * something must not go on in a leader epoch in which its broker has reported offsets, and no replica may join the ISR
- * for what an earlier log held.
+ * Handles replicas whose log has failed, and reports them to the controller. A failed log is reopened (or replaced with
+ * an empty one, if corrupt) only after the replica has left both the ISR and the eligible leader replicas. A log that
+ * has lost data must not continue in a leader epoch in which its broker has reported offsets, and a replica must not
+ * join the ISR on the strength of an earlier log's contents.
  *
- *   failed    -> reported   the controller has answered
- *   reported  -> reviving   the metadata log shows, at the offset of that answer or later, the replica out
- *                           of ISR and eligible replicas, another leader, and a leader epoch that began since
- * An only replica that cannot be used now is not reported: no other broker could lead instead. If its disk was full, it
- * is opened again in its leader epoch: no other replica has heard of what the failed write may have lost. One that has lost
- * records is reported, as is the last one of several: it leads by name until an operator accepts the loss, and is then
- * opened with what it still has.
- * The last of several replicas is retried after a transient failure: it asks to be elected again, and reopens its log in
- * the new leader epoch.
+ *   failed    -> reported   the controller has responded
+ *   reported  -> reviving   the metadata log, at or after the offset in that response, shows the replica outside
+ *                           the ISR and the eligible replicas, another leader, and a newer leader epoch
+ *
+ * Special cases:
+ * - A sole replica that is temporarily unusable is not reported, since no other broker could lead. If its disk was
+ * full, it reopens in the same leader epoch: no other replica has seen the data that the failed write may have lost.
+ * - A sole replica that has lost records is reported, as is the last of several replicas. It remains the nominal leader
+ * until an operator accepts the loss, and then opens with the data it still has.
+ * - After a transient failure, the last of several replicas asks to be elected again and reopens its log in the new
+ * leader epoch.
+ *
  * Protocol: docs/protocols/replication.md, section 9; races 2 and 10.
  */
 import type { Emit } from './events.js';
 import type { Partition } from './partition.js';
 
 interface Failure {
-  /** The log cannot be opened again as it is. */
+  /** The log cannot be reopened in its current state. */
   corrupt: boolean;
-  /** In which the replica has spoken last. */
+  /** The last leader epoch in which the replica was active. */
   leaderEpoch: number;
-  /** The controller has taken note, as of this metadata offset. */
+  /** The metadata offset at which the controller recorded the failure. */
   reportedOffset: number | undefined;
-  /** Failures in a row. */
+  /** Number of consecutive failures. */
   attempts: number;
   isOffline: boolean;
   /** A full disk or a lack of file descriptors. */
   readonly isTransient: boolean;
-  /** A `reopen` event is to come. */
+  /** A `reopen` event is scheduled. */
   isWaiting: boolean;
 }
 
@@ -41,13 +44,13 @@ export class OfflineControl<Token> {
 
   constructor(private readonly emit: Emit<Token>) {}
 
-  /** From here on the controller is told. */
+  /** Enables reporting to the controller. */
   start(): void {
     this.#started = true;
     for (const [partition, failure] of this.#failures) if (failure.isOffline) this.#report(partition, failure);
   }
 
-  /** Something is offline and may come back. */
+  /** Whether any replica has failed and may still recover. */
   get isConcerned(): boolean {
     return this.#failures.size > 0;
   }
@@ -69,7 +72,7 @@ export class OfflineControl<Token> {
     if (isPassing && isAlone(partition)) this.emit({ type: 'reopenLater', partition, attempt: attempts });
   }
 
-  /** There may be room on its disk. */
+  /** Retries a failed log, since its disk may have free space again. */
   reopen(partition: Partition<Token>): void {
     const failure = this.#failures.get(partition);
     if (failure?.isOffline !== true || partition.log.kind !== 'offline') return;
@@ -84,7 +87,7 @@ export class OfflineControl<Token> {
     this.#failures.delete(partition);
   }
 
-  /** The controller has answered a report that was made in this leader epoch. */
+  /** The controller has responded to a report made in this leader epoch. */
   reported(partition: Partition<Token>, metadataOffset: number): void {
     const failure = this.#failures.get(partition);
     if (failure === undefined || !failure.isOffline) return;
@@ -98,7 +101,7 @@ export class OfflineControl<Token> {
     for (const [partition, failure] of this.#failures) this.#consider(partition, failure);
   }
 
-  /** The replica is whole again: the next failure is a first one. */
+  /** The replica has recovered, so its failure count is reset. */
   inSync(partition: Partition<Token>): void {
     if (this.#failures.get(partition)?.isOffline === false) this.#failures.delete(partition);
   }
@@ -124,8 +127,8 @@ export class OfflineControl<Token> {
       this.emit({ type: 'reviveLog', partition, corrupt, attempt: attempts });
       return;
     }
-    // Told in an earlier epoch than the controller's, it may have been passed over; and who was the last
-    // one may not be any more.
+    // Report again: the controller may have ignored a report with a stale epoch, and a replica that was the last one
+    // may no longer be.
     if (isCountedOn(partition) && leadsElsewhere(partition)) this.#report(partition, failure);
     else if (mayRetry(partition, failure) && !failure.isWaiting) {
       failure.isWaiting = true;
@@ -141,7 +144,7 @@ export class OfflineControl<Token> {
   }
 }
 
-/** The controller has taken note of a transient failure, and has no other replica to elect. */
+/** The controller has recorded a transient failure and has no other replica to elect. */
 function mayRetry<Token>(partition: Partition<Token>, { isTransient, reportedOffset }: Failure): boolean {
   return isTransient && reportedOffset !== undefined && partition.leader === -1 && isCountedOn(partition);
 }

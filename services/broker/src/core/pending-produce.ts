@@ -1,23 +1,23 @@
 /**
- * One produce entry on its way through the broker: from its arrival to its one answer.
+ * A produce entry, from its arrival at the broker to its response.
  *
- * It is answered exactly once (P5): by success once its acks are satisfied, by a refusal, or by its
- * deadline. After the append it stays in its partition's queue until it is committed, answered or
- * not, because the queue also says how many bytes each step of the high watermark makes readable.
+ * It gets exactly one response (P5): success once its acks are satisfied, an error, or a timeout. After the append it
+ * stays in the partition's queue until it is committed, even if the response has been sent, because the queue also
+ * counts the bytes that each advance of the high watermark makes readable.
  */
 import { assert } from '@barnabas/common';
 import type { Deadlined } from '@barnabas/common';
 import type { AppendCondition, TransactionalProducer } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 
-/** What an answer promises: nothing, the leader's disk, every in-sync replica's disk. */
+/** The durability that a response guarantees: none, the leader's disk, or the disk of every in-sync replica. */
 export type Acks = 'none' | 'leader' | 'all';
 
-/** The answer to one entry. */
+/** The response to one entry. */
 export type ProduceOutcome =
   | {
       readonly kind: 'appended';
-      /** -1 with acks none: the producer does not wait to hear where the records went. */
+      /** -1 with acks=none, since the producer does not wait for offsets. */
       readonly baseOffset: number;
       /** -1 unless the topic has LogAppendTime. */
       readonly logAppendTimeMs: number;
@@ -28,20 +28,23 @@ export type ProduceOutcome =
 export type ProduceOrigin = 'client' | 'coordinator' | 'mirror';
 
 export interface ProduceInput<Token> {
-  /** Record batches, checked on arrival. */
+  /** Record batches, validated on arrival. */
   readonly batches: Uint8Array;
   /** Whether the log may keep the buffer of `batches` instead of copying it. */
   readonly handedOver: boolean;
   readonly acks: Acks;
   /** Monotonic milliseconds. */
   readonly deadline: number;
-  /** Handed back with the answer. */
+  /** Returned with the response. */
   readonly token: Token;
-  /** Default 'client'. Only coordinators write markers of transactions. 'mirror': batches of the source, at their offsets. */
+  /**
+   * Defaults to 'client'. Only coordinators write transaction markers. 'mirror' batches come from the source cluster
+   * and keep their offsets.
+   */
   readonly origin?: ProduceOrigin;
-  /** The coordinator has said that the transaction of this producer is open and includes the partition. */
+  /** The coordinator has verified that this producer's transaction is open and includes the partition. */
   readonly inTransaction?: TransactionalProducer;
-  /** Judged by the log when it appends. */
+  /** Evaluated by the log at append time. */
   readonly condition?: AppendCondition | undefined;
 }
 
@@ -51,7 +54,7 @@ export interface PartitionName {
   readonly partition: number;
 }
 
-/** What an entry asks of its partition when its deadline has passed. */
+/** The partition state needed to choose an error when an entry times out. */
 export interface ProducedTo extends PartitionName {
   readonly isr: readonly number[];
   readonly requiredIsr: number;
@@ -71,7 +74,7 @@ export class PendingProduce<Token> implements Deadlined {
   endOffset = -1;
   baseOffset = -1;
   logAppendTimeMs = -1;
-  /** Why it was not appended; the answer once `endOffset` is committed. */
+  /** The reason why the entry was not appended. It is returned once `endOffset` is committed. */
   conflict: BarnabasError | undefined;
   #batches: Uint8Array | undefined;
   #answered = false;
@@ -95,7 +98,7 @@ export class PendingProduce<Token> implements Deadlined {
     return this.#answered;
   }
 
-  /** Hands the batches over, once: afterwards this entry no longer keeps them in memory. */
+  /** Transfers ownership of the batches, so that this entry no longer retains them. May be called only once. */
   takeBatches(): Uint8Array {
     const batches = this.#batches;
     assert(batches !== undefined, 'the batches of an entry are taken once');

@@ -1,8 +1,8 @@
 /**
- * Produce entries on their way through their partitions: taken in, appended, answered when their acks
- * are satisfied, when the partition cannot satisfy them any more, or at their deadline.
+ * Handles produce entries: accepts them, appends them, and responds when their acks are satisfied, when the partition
+ * can no longer satisfy them, or when they time out.
  *
- * Does not own: the high watermark (leader-control.ts says when it has moved).
+ * Does not own: the high watermark (leader-control.ts reports when it advances).
  * Protocol: docs/protocols/produce.md.
  */
 import { Purgatory } from '@barnabas/common';
@@ -22,7 +22,7 @@ export class ProduceControl<Token> {
     private readonly openLog: (partition: Partition<Token>) => void,
   ) {}
 
-  /** Produce entries that wait for their acks. */
+  /** Number of produce entries waiting for their acks. */
   get purgatorySize(): number {
     return this.#purgatory.size;
   }
@@ -44,7 +44,7 @@ export class ProduceControl<Token> {
     this.openLog(partition);
   }
 
-  /** The log that entries waited for is open. */
+  /** Appends the entries that were waiting for the log to open. */
   opened(partition: Partition<Token>): void {
     for (const produce of partition.waitingForLog.drain()) {
       if (produce.answered) continue;
@@ -67,10 +67,11 @@ export class ProduceControl<Token> {
   }
 
   /**
-   * The log has taken nothing. That others have appended since the client looked is said once it is committed. Otherwise:
-   *   1. A leads, appends r1 of producer P at offset 3, and dies before B has it. B leads, and appends r2 there.
-   *   2. P sends r1 again. B refuses it for r2, so P takes r1 for not written, and gives its sequence to r3.
-   *   3. B dies before anyone has r2. A leads again, with r1: it takes r3 for a retry, and says that it stands at 3.
+   * The log rejected the append. An append conflict is reported only after the conflicting records are committed.
+   * Otherwise:
+   *   1. Leader A appends r1 from producer P at offset 3, and dies before B has it. B leads and appends r2 there.
+   *   2. P retries r1. B rejects it because of r2, so P assumes r1 was not written and reuses its sequence for r3.
+   *   3. B dies before r2 is replicated. A leads again with r1, mistakes r3 for a retry, and reports it at offset 3.
    */
   refused({ partition, produce, error }: EventOf<Token, 'refused'>): void {
     if (error.errorName !== 'APPEND_CONFLICT' || partition.logEndOffset <= partition.highWatermark) {
@@ -82,7 +83,7 @@ export class ProduceControl<Token> {
     this.#wait(produce);
   }
 
-  /** The leader's disk has more. */
+  /** The leader's stable end offset has advanced. */
   stable(partition: Partition<Token>): void {
     for (const produce of partition.appends.stable(partition.stableEndOffset)) this.#succeed(partition, produce);
   }
@@ -93,8 +94,8 @@ export class ProduceControl<Token> {
   }
 
   /**
-   * This broker can no longer decide about the partition: refuses all entries that wait here. `error` is for
-   * entries of which nothing is written, `ofWritten` for the others.
+   * Fails all waiting entries, because this broker can no longer decide their outcome. Entries that were not appended
+   * get `error`, and the others get `ofWritten`.
    */
   abandon(partition: Partition<Token>, error: BarnabasError, ofWritten: () => BarnabasError): void {
     for (const produce of partition.waitingForLog.drain()) if (!produce.answered) this.refuse(produce, error);
@@ -119,7 +120,7 @@ export class ProduceControl<Token> {
     this.emit({ type: 'append', partition, produce, leaderEpoch });
   }
 
-  /** A retry: its first append is on its way, or long done. */
+  /** Handles a retry whose original append is either still in flight or already complete. */
   #appendedBefore(partition: Partition<Token>, produce: PendingProduce<Token>): void {
     const reached = produce.acks === 'all' ? partition.highWatermark : partition.stableEndOffset;
     if (produce.acks === 'none' || produce.endOffset <= reached) {
@@ -163,7 +164,7 @@ export class ProduceControl<Token> {
   }
 }
 
-/** A mirror has one writer: its source. */
+/** Only the source cluster may write to a mirror. */
 function wrongOrigin<Token>(partition: Partition<Token>, { origin }: PendingProduce<Token>): BarnabasError | undefined {
   if (partition.isMirror === (origin === 'mirror')) return undefined;
   return partition.isMirror ? refusals.isMirror(partition) : refusals.isNoMirror(partition);
@@ -174,7 +175,7 @@ function tooFewReplicas<Token>(partition: Partition<Token>, produce: PendingProd
   return refusals.notEnoughReplicas(partition, partition.isr.length, partition.requiredIsr);
 }
 
-/** What became of the records is unknown either way; why they wait is not. */
+/** The error for an expired entry. Its outcome is unknown in both cases, but the error names the cause of the delay. */
 function lateness<Token>({ at, acks, endOffset }: PendingProduce<Token>): BarnabasError {
   if (acks !== 'all' || endOffset < 0 || !at.isUnderMinIsr) return refusals.timedOut(at);
   return refusals.notEnoughReplicasAfterAppend(at, at.isr.length, at.requiredIsr);

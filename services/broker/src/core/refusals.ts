@@ -1,10 +1,10 @@
-/** The errors that the replica manager answers with: one place for their names and words. */
+/** The error codes and messages that the replica manager returns. */
 import { refusal } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { LostOffsets } from './assignment.js';
 import type { PartitionName } from './pending-produce.js';
 
-/** A partition and its leader; -1: it has none. */
+/** A partition and its leader, which is -1 if there is none. */
 interface LedPartition extends PartitionName {
   readonly leader: number;
   readonly leaderEpoch: number;
@@ -22,7 +22,7 @@ export function unknownPartition(at: PartitionName): BarnabasError {
   );
 }
 
-/** `at` is as this broker knows it. Either the caller's metadata or the broker's may be old. */
+/** The first argument is this broker's view of the topic. Either the caller's metadata or the broker's may be stale. */
 export function anotherTopic({ topic, topicId }: { topic: string; topicId: string }, asked: string): BarnabasError {
   return refusal(
     'INCONSISTENT_TOPIC_ID',
@@ -39,7 +39,7 @@ export function notLeader(at: PartitionName, leader: number, leaderEpoch: number
   );
 }
 
-/** The controller has been silent: whether this broker still leads it cannot tell. */
+/** The broker has not heard from the controller, so it cannot tell whether it is still the leader. */
 export function perhapsNotLeader(at: PartitionName, offset: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
@@ -48,14 +48,14 @@ export function perhapsNotLeader(at: PartitionName, offset: number): BarnabasErr
   );
 }
 
-/** Why a replica is offline that has lost records which no other has. */
+/** The offline reason for a replica that has lost records which no other replica has. */
 export function lostReason({ fromOffset, toOffset }: LostOffsets): string {
   const end = toOffset === undefined ? 'on' : `to ${toOffset}`;
   const what = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
   return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean")`;
 }
 
-/** Why a leader steps down after a restart. */
+/** The error with which a stale leader steps down after a restart. */
 export function outdatedLeader(at: PartitionName, followerId: number): BarnabasError {
   return refusal(
     'KAFKA_STORAGE_ERROR',
@@ -71,7 +71,7 @@ export function noLeader(at: PartitionName): BarnabasError {
   });
 }
 
-/** `at` is as this broker knows it: what it says of the leader lets the caller go on there at once. */
+/** `at` is this broker's view. The error includes the current leader, so that the caller can go there directly. */
 export function fencedLeaderEpoch(at: LedPartition, asked: number): BarnabasError {
   const { topic, partition, leader, leaderEpoch } = at;
   return refusal(
@@ -99,7 +99,7 @@ export function offline(at: PartitionName, reason: string): BarnabasError {
 export const MAKE_ROOM =
   'lower a retention, delete records ("barnabas topics delete-records") or topics, or enlarge the disk; writes then go on by themselves';
 
-/** Nothing was written. Reads and deletions go on. */
+/** Nothing was written. Reads and deletions still work. */
 export function diskFull(
   at: PartitionName,
   { directory, brokerId, reserveBytes }: { directory: string; brokerId: number; reserveBytes: number },
@@ -120,7 +120,7 @@ export function isMirror(at: PartitionName): BarnabasError {
   );
 }
 
-/** What came from the source after the topic was promoted. */
+/** For records that arrive from the source after the topic was promoted. */
 export function isNoMirror(at: PartitionName): BarnabasError {
   return refusal('INVALID_REQUEST', `${nameOf(at)} is no mirror any more`, {
     topic: at.topic,
@@ -197,8 +197,8 @@ export function notServed(at: LedPartition): BarnabasError {
 }
 
 /**
- * For an entry that is in this log when this broker ceases to lead. Not NOT_LEADER_OR_FOLLOWER: that name
- * says that nothing was written, and a producer without sequences would send the batch again and write it twice.
+ * For an entry that was already appended when this broker lost leadership. NOT_LEADER_OR_FOLLOWER would imply that
+ * nothing was written, so a non-idempotent producer would retry and duplicate the batch.
  */
 export function undecided(at: LedPartition): BarnabasError {
   const { topic, partition, leader, leaderEpoch } = at;
@@ -210,7 +210,7 @@ export function undecided(at: LedPartition): BarnabasError {
   );
 }
 
-/** The same, when the replica is taken away: the others may have what is in its log. */
+/** Like `undecided`, but for a replica that was removed. The other replicas may have its records. */
 export function removedUndecided(at: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',

@@ -1,19 +1,18 @@
 /**
- * The replica manager: all partitions that this broker holds, what it does as their leader or
- * follower, and the produce entries on their way through them. One event in, effects out; nothing else
- * happens in between, so there are no races to think of inside. The runtime carries the effects out in
- * order (runtime/turns.ts, runtime/replica-effects.ts).
+ * The replica manager: the state machine for all partitions on this broker, as leader or follower, and for their
+ * in-flight produce entries. It handles one event at a time, synchronously, and returns effects, so it has no internal
+ * races. The runtime executes the effects in order (runtime/turns.ts, runtime/replica-effects.ts).
  *
- * Owns: which replicas are here, their roles, the life of their logs; leaves the rest to
- *   produce-control    when an entry is answered and with what
- *   leader-control     followers, high watermark, in-sync set
- *   follower-control   following a leader
- *   offline-control    logs that have failed
- * Does not own: bytes on disk (log), what is in a batch (checked on arrival), subscriptions of
- * consumers (fetch/), streams between brokers (replication/).
+ * Owns the set of local replicas, their roles and the lifecycle of their logs. Delegates to:
+ *   produce-control    responses to produce entries
+ *   leader-control     followers, high watermark, ISR
+ *   follower-control   replication from a leader
+ *   offline-control    failed logs
+ * Does not own: storage (log), batch contents (validated on arrival), consumer subscriptions (fetch/), or inter-broker
+ * streams (replication/).
  *
- * Invariants P1 to P11 are in partition.ts, isr.ts and leader-state.ts, and are checked for the touched
- * partition after every event.
+ * Invariants P1 to P11 are in partition.ts, isr.ts and leader-state.ts. They are checked for the affected partition
+ * after every event.
  * Protocol: docs/protocols/produce.md, docs/protocols/replication.md.
  */
 import { unreachable } from '@barnabas/common';
@@ -45,7 +44,9 @@ export class ReplicaManager<Token> {
   readonly #offline: OfflineControl<Token>;
   #brokers: ReadonlyMap<number, BrokerView> = new Map();
   #started = false;
-  /** Taken away by images that may be older than this broker's registration: what they held is not deleted yet. */
+  /**
+   * Replicas removed by metadata images that may predate this broker's registration. Their logs are not deleted yet.
+   */
   readonly #removedEarly = new Map<Partition<Token>, boolean>();
   #effects: ReplicaEffect<Token>[] = [];
 
@@ -66,7 +67,7 @@ export class ReplicaManager<Token> {
     this.#offline = new OfflineControl(emit);
   }
 
-  /** Produce entries that wait for their acks. */
+  /** Number of produce entries waiting for their acks. */
   get purgatorySize(): number {
     return this.#produce.purgatorySize;
   }
@@ -85,17 +86,17 @@ export class ReplicaManager<Token> {
     for (const partitions of this.#byTopicId.values()) yield* partitions.values();
   }
 
-  /** What the metadata log says of a broker. */
+  /** Returns a broker's state according to the metadata log. */
   broker(id: number): BrokerView | undefined {
     return this.#brokers.get(id);
   }
 
-  /** Some log has failed and may come back: `caughtUp` is to be sent. */
+  /** Whether a log has failed and may recover. While true, the runtime must send `caughtUp`. */
   get hasFailures(): boolean {
     return this.#offline.isConcerned;
   }
 
-  /** Takes one event in. The effects are to be carried out in order before the next event. */
+  /** Handles one event. The caller must execute the returned effects in order before the next event. */
   handle(event: ReplicaEvent<Token>): readonly ReplicaEffect<Token>[] {
     this.#effects = [];
     this.#dispatch(event);
@@ -168,7 +169,7 @@ export class ReplicaManager<Token> {
     }
   }
 
-  // --- what the metadata log says ---
+  // --- metadata changes ---
 
   #change(change: AssignmentChange, now: number): void {
     if (change.kind === 'unassign') {
@@ -187,7 +188,7 @@ export class ReplicaManager<Token> {
     const siblings = this.#byTopicId.get(assignment.topicId);
     if (siblings === undefined) this.#byTopicId.set(assignment.topicId, new Map([[assignment.partition, partition]]));
     else siblings.set(assignment.partition, partition);
-    // A topic created again has another id: its name leads to the newest from now on.
+    // A recreated topic has a new id. The name now resolves to the newest one.
     this.#idsByName.set(assignment.topic, assignment.topicId);
     this.#following.begin(partition);
     this.#openAccepted(partition);
@@ -216,7 +217,7 @@ export class ReplicaManager<Token> {
 
   #remove(partition: Partition<Token>, isKept: boolean): void {
     const { following } = partition;
-    // Following ends in this turn: the log is deleted at once, and a later request to the leader would be about no log.
+    // Stop following in this turn: the log is deleted immediately, so a later Follow would describe a missing log.
     this.#leading.endAll(partition.removed(), () => refusals.unknownTopicId(partition));
     if (following !== undefined) this.#following.end(partition, following);
     this.#abandon(partition, refusals.unknownPartition(partition), () => refusals.removedUndecided(partition));
@@ -232,11 +233,11 @@ export class ReplicaManager<Token> {
   }
 
   /**
-   * Not before this broker has registered and seen itself serve. A broker that starts goes through the
-   * metadata log as it was written, and deletes on the word of the present alone. Otherwise:
-   *   1. F's replica was moved away, and later back; it was copied, and is in the ISR.
-   *   2. F restarts, from an image before the first move, and hears of the move: it deletes its log.
-   *   3. F hears of the rest, is elected, and leads with nothing.
+   * Deletion is deferred until this broker has registered and has seen itself unfenced. A starting broker replays the
+   * metadata log, and must delete only on the basis of current metadata. Otherwise:
+   *   1. F's replica was reassigned away and later back. It was copied again and is in the ISR.
+   *   2. F restarts from an image that predates the first move, replays that move, and deletes its log.
+   *   3. F replays the rest, is elected, and leads with an empty log.
    */
   #deleteLog(partition: Partition<Token>, isKept: boolean): void {
     if (this.#started) this.#effects.push({ type: 'deleteLog', partition, isKept });
@@ -251,7 +252,7 @@ export class ReplicaManager<Token> {
     this.#removedEarly.clear();
   }
 
-  /** A broker that serves again may be admitted, and one that does not need not be waited for. */
+  /** A broker that is serving again may join the ISR, and one that has stopped serving need not be waited for. */
   #brokersAre(brokers: ReadonlyMap<number, BrokerView>): void {
     this.#brokers = brokers;
     for (const partition of this.partitions()) {
@@ -275,9 +276,12 @@ export class ReplicaManager<Token> {
     }
   }
 
-  // --- the life of a log ---
+  // --- log lifecycle ---
 
-  /** At once: until it is open and the controller has heard so, the loss would have to be accepted again after a restart. */
+  /**
+   * Opens the log eagerly after an accepted data loss. Until it is open and the controller knows, a restart would
+   * require the loss to be accepted again.
+   */
   #openAccepted(partition: Partition<Token>): void {
     if (this.#started && partition.isLossAccepted) this.#open(partition);
   }
@@ -286,7 +290,7 @@ export class ReplicaManager<Token> {
     if (partition.log.kind !== 'closed') return;
     const { lost } = partition;
     if (lost !== undefined) {
-      // What is there may be an empty log in place of another.
+      // The log on disk may be an empty replacement for the original.
       this.#failed({ type: 'logFailed', partition, reason: refusals.lostReason(lost), corrupt: true, lost });
       return;
     }
@@ -306,7 +310,7 @@ export class ReplicaManager<Token> {
     this.#following.begin(partition);
   }
 
-  /** Cuts off records that a mirror's source does not have, before clients are served; true if the log is being cut. */
+  /** Truncates records that a mirror's source lacks, before clients are served. Returns true if it is truncating. */
   #cut(partition: Partition<Token>): boolean {
     const { pendingCut: cut } = partition;
     if (cut === undefined) return false;
@@ -348,7 +352,7 @@ export class ReplicaManager<Token> {
     this.#offline.failed(partition, corrupt, isPassing);
   }
 
-  /** This broker can no longer decide about the partition: refuses all clients and entries that wait here. */
+  /** Fails all waiting clients and entries, because this broker can no longer serve the partition. */
   #abandon(partition: Partition<Token>, error: BarnabasError, ofWritten = (): BarnabasError => error): void {
     this.#produce.abandon(partition, error, ofWritten);
     this.#effects.push({ type: 'unavailable', partition, error });

@@ -1,9 +1,9 @@
 /**
- * Whether a reader's offset is in the log, and whether this broker may answer that it is not.
+ * Checks whether a fetch offset is in the log, and whether this broker may report it as out of range.
  *
- * A leader may have been replaced without having heard of it, and its successor may have the missing offsets. A
- * consumer that gets OFFSET_OUT_OF_RANGE resets its position, perhaps to the start of the log. So only a broker that is
- * sure to lead the partition returns that error.
+ * A leader may have been replaced without knowing it, and its successor may have the missing offsets. A consumer that
+ * gets OFFSET_OUT_OF_RANGE resets its position, possibly to the start of the log, so a leader returns that error only
+ * after confirming its leadership.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { refusals } from '../core/index.js';
@@ -19,14 +19,17 @@ export function isInLog({ logStartOffset, logEndOffset }: LogOfPartition, offset
   return offset >= logStartOffset && offset <= logEndOffset;
 }
 
-/** Resolves once no other broker can lead the partition, else NOT_LEADER_OR_FOLLOWER. Followers are not checked. */
+/** Resolves once leadership is confirmed, or throws NOT_LEADER_OR_FOLLOWER. Followers are not checked. */
 export async function surelyLeads(partition: LogOfPartition, offset: number, whenSure: WhenSure): Promise<void> {
   if (!partition.isLeader) return;
   await whenSure();
   if (!partition.isLeader || whenSure() !== undefined) throw refusals.perhapsNotLeader(partition, offset);
 }
 
-/** Resolves when the offset is in the log. OFFSET_OUT_OF_RANGE; OFFSET_NOT_AVAILABLE of a follower; as surelyLeads. */
+/**
+ * Resolves if the offset is in the log. Otherwise throws OFFSET_OUT_OF_RANGE, OFFSET_NOT_AVAILABLE (on a follower), or
+ * the error of `surelyLeads`.
+ */
 export async function checkInLog(partition: LogOfPartition, offset: number, whenSure: WhenSure): Promise<void> {
   if (isInLog(partition, offset)) return;
   if (!partition.isLeader && offset > partition.logEndOffset) {

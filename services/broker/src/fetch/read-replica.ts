@@ -1,17 +1,17 @@
 /**
- * Kafka's RackAwareReplicaSelector (KIP-392): a reader that says in which rack it stands is sent to a
- * replica there, if there is one in sync that has what it wants; the one that has most, if there are several.
+ * Kafka's RackAwareReplicaSelector (KIP-392). A consumer that specifies its rack is redirected to an in-sync replica in
+ * that rack that has the requested offset. If several qualify, the most caught-up one is chosen.
  */
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 
 export interface ReadReplicaSelector {
-  /** The replica to read from the offset on instead of this leader; undefined: stay with the leader. */
+  /** Returns the preferred replica for reading from `offset`, or undefined to stay with the leader. */
   preferred(partition: ReplicaPartition, rack: string, offset: number): number | undefined;
 }
 
 export interface Racks {
   readonly nodeId: number;
-  /** Where a broker stands; undefined if it does not serve, empty if it has not said. */
+  /** Returns a broker's rack: undefined if the broker is not serving, empty if it has no rack. */
   readonly rackOf: (brokerId: number) => string | undefined;
 }
 
@@ -22,7 +22,7 @@ export function rackAwareSelector({ nodeId, rackOf }: Racks): ReadReplicaSelecto
       let best: number | undefined;
       let most = -1;
       for (const { brokerId, logEndOffset } of partition.leading.followers()) {
-        // It knows of less than it has; the leader's watermark bounds what it will serve.
+        // A follower's high watermark trails its log end. The leader's high watermark bounds what it will serve.
         if (logEndOffset < offset || logEndOffset <= most || !partition.isr.includes(brokerId)) continue;
         if (rackOf(brokerId) !== rack) continue;
         best = brokerId;

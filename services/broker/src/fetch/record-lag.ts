@@ -51,7 +51,7 @@ export async function recordLag(log: Log, offset: number, endOffset: number, sta
   if (cache.size > MAX_CACHED_SCANS && oldest !== undefined) cache.delete(oldest);
   const counted = scan.to - from - scan.skipped;
   if (scan.to >= endOffset) return counted;
-  // A scan that met only aborted records says nothing about the rest.
+  // A scan that found only aborted records gives no estimate for the rest.
   const share = counted === 0 ? 1 : counted / (scan.to - from);
   return counted + Math.ceil((endOffset - scan.to) * share);
 }

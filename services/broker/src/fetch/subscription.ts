@@ -1,10 +1,10 @@
 /**
- * One partition that a fetch stream follows: where it is, and whether there is enough to send.
+ * One partition on a fetch stream: its position, and whether enough data is available to send.
  *
- *   opening   its log is being opened            -> waiting
- *   waiting   nothing to send, or not enough yet -> ready
- *   ready     in line for its turn               -> reading
- *   reading   a read is on its way, or read and in line to be sent -> waiting, ready
+ *   opening   the log is being opened                 -> waiting
+ *   waiting   no data to send, or not enough yet      -> ready
+ *   ready     queued for a read                       -> reading
+ *   reading   a read is in flight or awaiting sending -> waiting, ready
  *   ended     final
  */
 import type { Timer, Timers } from '@barnabas/common';
@@ -22,18 +22,18 @@ const DEFAULT_MAX_WAIT_MS = 500;
 export class Subscription {
   readonly id: number;
   readonly maxBytes: number;
-  /** Of the batch before the first offset asked for, as the client has read it; -1 if it does not say. */
+  /** Leader epoch of the batch that the client read before the requested offset, or -1 if not given. */
   readonly lastFetchedEpoch: number;
-  /** Its reader sees nothing of transactions that are undecided or aborted. */
+  /** READ_COMMITTED: undecided and aborted transactions are hidden. */
   readonly isCommittedOnly: boolean;
   readonly #minBytes: number;
   readonly #maxWaitMs: number;
   state: SubscriptionState = 'opening';
   log: PartitionLog | undefined;
-  /** Ends the partition's reports of changes. */
+  /** Removes the partition listener. */
   unlisten: () => void = () => {};
   #position: number;
-  /** What the partition had committed when exactly `#unsentBytes` of it were not sent; undefined: not known. */
+  /** The partition's committed byte count when exactly `#unsentBytes` were unsent, or undefined if unknown. */
   #countedFrom: number | undefined;
   #unsentBytes = 0;
   #timer: Timer | undefined;
@@ -50,7 +50,7 @@ export class Subscription {
     this.isCommittedOnly = request.isolationLevel === v1.IsolationLevel.READ_COMMITTED;
     this.lastFetchedEpoch = request.lastFetchedEpoch ?? -1;
     this.maxBytes = Math.min(request.maxBytes === 0 ? DEFAULT_MAX_BYTES : request.maxBytes, maxMessageBytes);
-    // More than fits one message would never come together.
+    // A minimum larger than one message could never be satisfied.
     this.#minBytes = Math.min(request.minBytes, this.maxBytes);
     this.#maxWaitMs = request.maxWaitMs === 0 ? DEFAULT_MAX_WAIT_MS : request.maxWaitMs;
   }
@@ -65,7 +65,7 @@ export class Subscription {
     return this.isCommittedOnly ? this.partition.lastStableOffset : this.partition.highWatermark;
   }
 
-  /** Whether something may be sent now. Where min_bytes holds it back, `onDue` is called once it has waited long enough. */
+  /** Whether data may be sent now. If min_bytes delays it, `onDue` is called when the maximum wait expires. */
   isDue(onDue: () => void): boolean {
     if (this.#position >= this.limit) return false;
     if (this.#minBytes <= 1 || this.#waited || this.#countedFrom === undefined) return true;
@@ -78,7 +78,7 @@ export class Subscription {
     return false;
   }
 
-  /** Whether what was read is too little; then it is counted, and read again with what comes. */
+  /** Whether a read returned less than min_bytes. If so, its size is recorded and it is read again with later data. */
   holdsBack(bytes: number, reachedLimit: boolean): boolean {
     if (bytes >= this.#minBytes || this.#waited || !reachedLimit) return false;
     this.#unsentBytes = bytes;

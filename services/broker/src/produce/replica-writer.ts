@@ -1,10 +1,11 @@
 /**
- * What the produce handler writes through at a broker: entries go to the replicas that this broker leads. Batches are
- * checked by the log, once, in the pass in which it reads their headers anyway: size, magic, CRC, codec, counts,
- * timestamps, sequence. Records are made into batches here.
+ * The broker's write port for the produce handler. It passes entries to the replicas that this broker leads, and builds
+ * batches from individual records. The log validates batches (size, magic, CRC, codec, counts, timestamps, sequence)
+ * once, while it reads their headers.
  *
- * Errors: INVALID_REQUEST (no partition), UNKNOWN_LEADER_EPOCH (the client knows of a later leader), those of
- * leader-lookup.ts, POLICY_VIOLATION (the topic's tenant is full), INVALID_RECORD (schema-gate.ts), and for records MESSAGE_TOO_LARGE and INVALID_TIMESTAMP, which refuse the entry.
+ * Errors: INVALID_REQUEST (no partition), UNKNOWN_LEADER_EPOCH (the client knows a later epoch), those of
+ * leader-lookup.ts, POLICY_VIOLATION (the tenant is over its storage limit) and INVALID_RECORD (schema-gate.ts). For
+ * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
 import type { Clock } from '@barnabas/common';
 import { toBatchRecord } from '@barnabas/log-service';
@@ -31,16 +32,16 @@ export interface ReplicaWriterParts {
   readonly clock: Clock;
   readonly metrics: BrokerMetrics;
   readonly tenants?: Pick<TenantMeter, 'check' | 'hasFull'> | undefined;
-  /** Asked where the topic wants registered schemas. */
+  /** Used for topics that require registered schemas. */
   readonly schemas?: Pick<SchemaGate, 'pass'> | undefined;
-  /** The way of entries that say whose transaction they belong to. */
+  /** Handles entries that have a transactional id. */
   readonly transactions: Pick<TransactionGate, 'produce'> | undefined;
 }
 
 export class ReplicaWriter implements WritePort, Writer {
   constructor(private readonly parts: ReplicaWriterParts) {}
 
-  /** One writer for all streams: a replica appends entries in the order in which it is given them. */
+  /** All streams share one writer, since a replica appends entries in the order in which it receives them. */
   writer(): Writer {
     return this;
   }
@@ -99,13 +100,13 @@ export class ReplicaWriter implements WritePort, Writer {
       );
     }
     const replica = this.parts.lookup.partition({ topic, partition });
-    // A client that knows an older epoch only may be served all the same: this leader is the newer one.
+    // A client with an older epoch is still served, because this leader is the more recent one.
     if (currentLeaderEpoch <= replica.leaderEpoch) return replica;
     throw refusals.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
   }
 }
 
-/** The topic of the schemas is never asked: what a broker's default says would keep it from ever having one. */
+/** The schemas topic is exempt. Otherwise a broker-wide default would prevent registering the first schema. */
 function wantsSchemas({ config, topic }: ReplicaPartition): boolean {
   const { 'key.schema.validation': key = 'none', 'value.schema.validation': value = 'none' } = config;
   return (key !== 'none' || value !== 'none') && topic !== SCHEMAS_TOPIC;
@@ -122,7 +123,7 @@ function acksOf(acks: v1.Acks): Acks {
   }
 }
 
-/** One or more batches, none larger than max.message.bytes, one after another. */
+/** Builds one or more concatenated batches, none larger than max.message.bytes. */
 function batchRecords(records: readonly v1.Record[], config: TopicConfig, now: number): Buffer {
   const batches: Buffer[] = [];
   let builder = newBuilder(config);

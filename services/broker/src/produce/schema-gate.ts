@@ -1,9 +1,8 @@
 /**
- * Keeps records out of a topic that do not say their schema: topics ask for it by key.schema.validation and
- * value.schema.validation. A record names its schema by an id in front of its bytes, as serializers write it; what
- * follows is not read.
+ * Broker-side schema validation, enabled per topic by key.schema.validation and value.schema.validation. It checks the
+ * schema id that serializers prefix to a key or value. The payload after the id is not validated.
  *
- * Invariant: entries of one partition are appended in the order in which they came.
+ * Invariant: entries for one partition are appended in arrival order.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, iterateRecords, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
@@ -20,12 +19,12 @@ export interface SchemaGateParts {
 }
 
 export class SchemaGate {
-  /** Entries that are being looked at, by partition: the last one of each. */
+  /** The last entry being validated for each partition. */
   readonly #turns = new Map<ReplicaPartition, Promise<void>>();
 
   constructor(private readonly parts: SchemaGateParts) {}
 
-  /** Calls `append` once all schemas are known, or `refuse`. */
+  /** Calls `append` if all schema ids are valid, and `refuse` otherwise. */
   pass(partition: ReplicaPartition, batches: Buffer, append: () => void, refuse: (error: BarnabasError) => void): void {
     const checked = this.#check(partition, batches);
     const turn: Promise<void> = Promise.allSettled([checked, this.#turns.get(partition)])

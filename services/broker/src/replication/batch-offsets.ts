@@ -1,4 +1,4 @@
-/** Where batches lie, read off their bytes. */
+/** Helpers for the offsets in encoded batches. */
 import { fillerBatch, isFiller, readBatchHeader } from '@barnabas/protocol';
 
 /** Base offset of the first batch in the buffer: the first eight bytes of Kafka's format. */
@@ -8,8 +8,9 @@ export function baseOffsetOf(batches: Uint8Array): number {
 }
 
 /**
- * The batch as it goes on where a log ends: itself, if it begins there. Compaction makes one batch without records of
- * several, and a log may end where one of those did: then the rest of it. Undefined where it does not fit.
+ * Fits a batch to a log that ends at `position`. Returns the batch itself if it starts there. Compaction merges several
+ * batches into one empty batch, and the log may end inside that range; then the remainder is returned. Returns
+ * undefined if the batch does not fit.
  */
 export function goingOnAt(position: number, batch: Buffer): Buffer | undefined {
   if (baseOffsetOf(batch) === position) return batch;

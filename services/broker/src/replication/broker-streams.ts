@@ -1,4 +1,4 @@
-/** Replication streams over the network: to where the metadata log says that a broker is. */
+/** Opens replication streams over the network, to the broker addresses in the metadata log. */
 import type { Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { nodeEndpointOf } from '@barnabas/metadata';

@@ -1,6 +1,6 @@
 /**
- * The streams of this broker to all the leaders that it follows: one link for each. What the core
- * orders of a partition goes to the link of its leader.
+ * This broker's links to the leaders that it follows, one per leader broker. Routes each partition's effects to the
+ * link of its leader.
  */
 import type { IsrProposal } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
@@ -9,9 +9,9 @@ import { FollowerLink } from './follower-link.js';
 import type { FollowerLinkOptions } from './follower-link.js';
 
 export interface FollowerSideOptions extends FollowerLinkOptions {
-  /** Brings a proposal to the controller. */
+  /** Sends an ISR proposal to the controller. */
   readonly propose: (partition: ReplicaPartition, proposal: IsrProposal, again: boolean) => void;
-  /** Tells the controller of a replica that cannot be used. */
+  /** Reports an offline replica to the controller. */
   readonly reportOffline: (partition: ReplicaPartition, leaderEpoch: number) => void;
 }
 
@@ -52,7 +52,7 @@ export class FollowerSide implements ReplicationPort {
     this.options.propose(partition, proposal, again);
   }
 
-  /** The metadata log has said something: of this broker's registration, of in-sync sets, of throttles. */
+  /** Called after a metadata change, which may affect this broker's registration, ISRs or throttles. */
   reconsider(): void {
     const epoch = this.options.brokerEpoch();
     for (const link of this.#links.values()) {

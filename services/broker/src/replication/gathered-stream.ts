@@ -1,15 +1,13 @@
 /**
- * A stream of parts over a stream of messages that carry several: what is written in one turn of the
- * event loop travels in one message, as far as it is not too large.
+ * Coalesces the parts written in one event loop turn into a single stream message, up to a size limit.
  *
- * Why: a message costs some 0.1 ms at each end, whatever it carries. When a broker is lost, each of a
- * thousand partitions asks its new leader, is answered and is sent batches, all at once; and what a
- * process writes leaves it only when it comes to rest, so that a thousand messages are also a long wait
- * for the first.
+ * Each message costs about 0.1 ms at each end, regardless of its size. After a broker failure, a thousand partitions
+ * may send requests to their new leader and receive responses and batches at the same time. Writes leave the process
+ * only when it becomes idle, so a thousand messages would also delay the first one.
  *
  * Invariants:
- *   parts are delivered in the order in which they were written, each once
- *   nothing is delivered behind `end`, `cancel` or the end of the stream, also of a message in hand
+ *   parts are delivered once each, in the order in which they were written
+ *   nothing is delivered after `end`, `cancel` or the end of the stream, not even the rest of the current message
  */
 import { atEndOfTurn } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
@@ -20,9 +18,9 @@ interface Message<Part> {
   readonly parts: Part[];
 }
 
-/** A message is sent at the latest when it has this many bytes ... */
+/** A message is sent as soon as it has this many bytes ... */
 const ENOUGH_BYTES = 256 * 1024;
-/** ... or parts: the other side works on them while the next are gathered. */
+/** ... or this many parts, so that the receiver can process them while the next ones are collected. */
 const ENOUGH_PARTS = 128;
 
 export class GatheredStream<In, Out> implements MessageStream<In, Out> {
@@ -35,7 +33,7 @@ export class GatheredStream<In, Out> implements MessageStream<In, Out> {
   constructor(
     private readonly stream: MessageStream<Message<In>, Message<Out>>,
     private readonly timers: Timers,
-    /** Bytes of a part, about. */
+    /** Returns the approximate size of a part in bytes. */
     private readonly sizeOf: (part: Out) => number,
   ) {}
 
@@ -63,7 +61,7 @@ export class GatheredStream<In, Out> implements MessageStream<In, Out> {
     });
   }
 
-  /** False: the transport's buffer was full when the last message left. */
+  /** Returns false if the transport's buffer was full when the last message was sent. */
   write(part: Out): boolean {
     if (this.#isOver) return true;
     this.#gathered.push(part);

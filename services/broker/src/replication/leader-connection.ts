@@ -1,13 +1,13 @@
 /**
- * The stream to one leader broker: open while this broker follows partitions of that leader, and opened again with
- * growing pauses when it breaks or goes silent. follower-link.ts has the messages about partitions.
+ * The stream to one leader broker. It stays open while this broker follows any of that leader's partitions, and
+ * reconnects with increasing backoff if it breaks or times out. Per-partition messages are in follower-link.ts.
  *
- *   idle        nothing to follow                          -> connecting
- *   connecting  has said hello, waits for the leader's     -> open, waiting
- *   open        partitions ask and are sent                -> waiting, idle
- *   waiting     for the next attempt                       -> connecting, idle
+ *   idle        no partitions to follow                    -> connecting
+ *   connecting  hello sent, waiting for the leader's       -> open, waiting
+ *   open        replicating                                -> waiting, idle
+ *   waiting     backing off before the next attempt        -> connecting, idle
  *
- * Invariant: there is at most one stream, and one timer: of a stream that is watched, or of a pause.
+ * Invariant: there is at most one stream and one timer, which is either the liveness check or the backoff.
  * Protocol: docs/protocols/replication.md, section 3.
  */
 import { growingPauseMs } from '@barnabas/common';
@@ -20,9 +20,9 @@ import type { LeaderStream } from './messages.js';
 export interface LeaderConnectionOptions {
   readonly nodeId: number;
   readonly clusterId: string;
-  /** Of this broker's registration; undefined while there is none. */
+  /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
-  /** A stream to that broker; undefined while the metadata has no address of it. */
+  /** Opens a stream to the broker. Returns undefined if the metadata has no address for it. */
   readonly openStream: (leaderId: number) => LeaderStream | undefined;
   /** replica.socket.timeout.ms. */
   readonly timeoutMs: number;
@@ -32,17 +32,17 @@ export interface LeaderConnectionOptions {
   readonly logger: Logger;
 }
 
-/** Who talks over the connection. */
+/** The callbacks of the connection's owner. */
 export interface ConnectionUser {
-  /** Partitions that want it: a stream that is lost is opened again while there are any. */
+  /** Number of partitions that need the connection. A lost stream is reopened while there are any. */
   readonly partitions: number;
   /** The leader has answered the hello. */
   onReady(): void;
-  /** A BarnabasError that this throws breaks the stream off. */
+  /** Throwing a BarnabasError aborts the stream. */
   onMessage(message: internal.LeaderPart): void;
-  /** The stream takes messages again. */
+  /** The stream accepts messages again. */
   onDrain(): void;
-  /** The stream is gone, and with it all that was asked on it. */
+  /** The stream has closed, which ends all requests made on it. */
   onOver(): void;
 }
 
@@ -70,16 +70,16 @@ export class LeaderConnection {
     private readonly leaderId: number,
     private readonly options: LeaderConnectionOptions,
     private readonly user: ConnectionUser,
-    /** Streams are numbered over all leaders, so that a later one is known as such. */
+    /** Session numbers increase across all leaders, so that a later stream can be recognized. */
     private readonly nextSession: () => number,
   ) {}
 
-  /** The leader may be told and asked things. */
+  /** Whether the handshake is complete, so that requests can be sent. */
   get isReady(): boolean {
     return this.#open?.isReady === true;
   }
 
-  /** The number of the stream that is open; undefined while there is none. */
+  /** The session number of the open stream, or undefined if there is none. */
   get session(): number | undefined {
     return this.#open?.session;
   }
@@ -93,18 +93,18 @@ export class LeaderConnection {
     if (this.#open === undefined && this.#timer === undefined) this.#connect();
   }
 
-  /** Dropped while there is no stream. */
+  /** The message is dropped if no stream is open. */
   write(message: internal.FollowerPart): void {
     if (this.#open !== undefined && !this.#open.stream.write(message)) this.#isFull = true;
   }
 
-  /** This broker has registered again: a stream under the earlier registration proves nothing any more. */
+  /** Called when this broker has registered again. A stream opened under the previous broker epoch is stale. */
   registeredAs(brokerEpoch: number): void {
     if (this.#open === undefined || this.#open.brokerEpoch === brokerEpoch) return;
     this.#breakOff(new BarnabasError('STALE_BROKER_EPOCH', 'this broker has registered again'));
   }
 
-  /** Nothing is followed here any more. */
+  /** Closes the stream once no partitions are followed from this leader. */
   close(): void {
     const open = this.#open;
     this.#forgetStream();
@@ -119,7 +119,7 @@ export class LeaderConnection {
     this.close();
   }
 
-  // --- the life of a stream ---
+  // --- stream lifecycle ---
 
   #connect(): void {
     // Partitions whose link has ended ask for a new one in the same turn. A stream opened while the broker stops would
@@ -173,14 +173,14 @@ export class LeaderConnection {
     this.user.onReady();
   }
 
-  /** The stream is over, or this side has given it up. */
+  /** Handles a stream that has ended or that this side has aborted. */
   #lost(open: Open, error: BarnabasError | undefined): void {
     if (this.#open !== open) return;
     this.#forgetStream();
     if (open.isReady) this.#failures = 0;
     this.#note(error);
     this.user.onOver();
-    // onOver unlinks the partitions, which ask for a new link in the same turn: there may be a stream or a pause.
+    // onOver unlinks the partitions, which reattach in the same turn, so a new stream or backoff may already exist.
     const isOver = this.#open === undefined && this.#timer === undefined;
     if (this.user.partitions > 0 && !this.#stopped && isOver) this.#retryLater();
   }
@@ -217,7 +217,7 @@ export class LeaderConnection {
     });
   }
 
-  /** Pings, and gives the stream up when nothing has come for too long. */
+  /** Sends pings, and aborts the stream if nothing is received within the timeout. */
   #watch(everyMs: number): void {
     const { timers, clock, timeoutMs } = this.options;
     this.#timer = timers.after(everyMs, () => {

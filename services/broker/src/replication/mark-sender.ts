@@ -1,7 +1,6 @@
 /**
- * How far the leader is, for one follower: log end, high watermark and log start of what it follows. What
- * moves in one turn of the event loop goes out in one message; what batches have carried meanwhile, not
- * at all.
+ * Sends one follower the leader's marks: log end offset, high watermark and log start offset. Changes within one event
+ * loop turn share a message. Marks that have meanwhile been sent along with batches are omitted.
  */
 import type { internal } from '@barnabas/protocol';
 import { markToProto, response } from './messages.js';
@@ -23,7 +22,7 @@ export class MarkSender {
     void Promise.resolve().then(() => this.#send());
   }
 
-  /** The stream takes messages again. */
+  /** Called when the stream accepts messages again. */
   drained(): void {
     if (this.#isDue) this.#send();
   }
@@ -33,7 +32,7 @@ export class MarkSender {
     this.#isDue = false;
     const partitions: internal.LeaderMark[] = [];
     for (const served of this.#marked.splice(0)) {
-      // Batches have carried it meanwhile, or will.
+      // The mark has been sent along with batches, or will be.
       if (!served.isMarked || served.state === 'ended') continue;
       served.isMarked = false;
       partitions.push(markToProto(served.handle, served.mark));

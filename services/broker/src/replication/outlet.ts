@@ -1,7 +1,7 @@
-/** The way out to one follower, for all that a leader has to say to it: whether it takes more, and whether it is over. */
+/** The leader's outgoing channel to one follower. Tracks backpressure and whether the stream is closed. */
 import type { internal } from '@barnabas/protocol';
 
-/** Takes a message; false: full, `drained` will be called. */
+/** Sends a message. Returns false if the buffer is full, in which case `drained` will be called. */
 export type Send = (message: internal.LeaderPart) => boolean;
 
 export class Outlet {
@@ -10,7 +10,7 @@ export class Outlet {
 
   constructor(private readonly take: Send) {}
 
-  /** Full, or over: what can wait or be left out is not to be sent now. */
+  /** The buffer is full or the stream is closed. Deferrable and optional messages should not be sent now. */
   get isBlocked(): boolean {
     return this.#blocked || this.#closed;
   }
@@ -19,7 +19,7 @@ export class Outlet {
     return this.#closed;
   }
 
-  /** Also while it is full: what has to be said is not held back. */
+  /** Sends even if the buffer is full, so that required messages are never held back. */
   send(message: internal.LeaderPart): void {
     if (this.#closed) return;
     if (!this.take(message)) this.#blocked = true;

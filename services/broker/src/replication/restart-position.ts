@@ -54,7 +54,7 @@ export async function restartPosition(
   return { kind: 'restart', offset, ...(compactedTo(log) > 0 && { source: { compactedTo: compactedTo(log) } }) };
 }
 
-/** A replica that was elected uncleanly in the middle of a copy has less than it was promised. */
+/** A replica that was elected uncleanly in the middle of a copy may end before its `compactedTo`. */
 function compactedTo(log: CompactedLog): number {
   return Math.min(log.compactedTo, log.logEndOffset);
 }

@@ -1,11 +1,10 @@
 /**
- * One partition on one follower's stream, as the leader serves it, by the handle that the follower has
- * given it.
+ * The leader's state for one partition on a follower's stream, identified by the handle that the follower chose.
  *
- *   opening   its log is being opened, or the core has not answered yet -> waiting
- *   waiting   nothing to send                                          -> ready
- *   ready     in line for its turn                                     -> reading
- *   reading   a read is on its way, or read and in line to be sent     -> waiting, ready
+ *   opening   the log is being opened, or the core has not responded yet -> waiting
+ *   waiting   no data to send                                            -> ready
+ *   ready     queued for a read                                          -> reading
+ *   reading   a read is in flight or awaiting sending                    -> waiting, ready
  *   ended     final
  */
 import type { PartitionLog } from '@barnabas/log';
@@ -15,12 +14,12 @@ import type { ReplicaPartition } from '../runtime/replica-driver.js';
 
 type ServedState = 'opening' | 'waiting' | 'ready' | 'reading' | 'ended';
 
-/** What the stream is told of what it serves. */
+/** Callbacks to the session that serves the partition. */
 export interface ServedEvents {
   positioned(served: Served, position: FollowPosition): void;
   ended(served: Served, error: BarnabasError): void;
   moved(served: Served): void;
-  /** Its log cannot be opened or read. */
+  /** The log could not be opened or read. */
   failed(served: Served, caught: unknown): void;
 }
 
@@ -29,7 +28,7 @@ export class Served implements FollowSink {
   log: PartitionLog | undefined;
   /** Offset of the next batch to send. */
   position: number;
-  /** Its marks are to be sent. */
+  /** An update of the leader's offsets is waiting to be sent. */
   isMarked = false;
 
   constructor(

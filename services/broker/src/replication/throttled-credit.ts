@@ -1,15 +1,15 @@
 /**
- * The credit for partitions that are throttled on the follower's side, handed to one leader a little
- * at a time: all links of a broker share one bucket of follower.replication.throttled.rate.
+ * Grants one leader credit, in small increments, for partitions that are throttled on the follower side. All of a
+ * broker's links share one token bucket for follower.replication.throttled.rate.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import type { TokenBucket } from './throttle.js';
 
-/** How often credit is handed out while partitions wait for it. */
+/** How often credit is granted while partitions are waiting for it. */
 const INTERVAL_MS = 50;
 
 export class ThrottledCredit {
-  /** Granted, and not back yet. */
+  /** Bytes granted and not yet released. */
   #outstanding = 0;
   #wanted = 0;
   #isOpen = false;
@@ -22,7 +22,7 @@ export class ThrottledCredit {
     private readonly grant: (bytes: number) => void,
   ) {}
 
-  /** The stream is there. */
+  /** Called when the stream opens. */
   begin(): void {
     this.#isOpen = true;
     this.#outstanding = 0;
@@ -35,13 +35,13 @@ export class ThrottledCredit {
     this.#timer = undefined;
   }
 
-  /** So many partitions of this stream are throttled. */
+  /** Sets the number of throttled partitions on this stream. */
   concerns(partitions: number): void {
     this.#wanted = partitions;
     this.#handOut();
   }
 
-  /** What came under this credit has been taken in. */
+  /** Called when bytes received under this credit have been processed. */
   released(bytes: number): void {
     this.#outstanding -= bytes;
     this.#handOut();

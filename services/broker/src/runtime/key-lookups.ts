@@ -1,10 +1,10 @@
 /**
- * Appends whose condition names keys that their log has to look up first. The condition itself is judged in the turn of
- * the append, so nothing that comes meanwhile is missed. Entries of the same producer for the partition wait behind
- * it, since their sequences follow; others go on.
+ * Holds conditional appends until the log has looked up the keys in their condition. The condition itself is evaluated
+ * in the same turn as the append, so writes that arrive during the lookup are not missed. Later entries from the same
+ * producer to the same partition are queued to keep their sequence order. Other entries are not delayed.
  *
- * An entry whose lookup takes longer than its deadline (an index that is still being built) is refused with
- * REQUEST_TIMED_OUT; nothing of it is written.
+ * If the lookup outlasts the entry's deadline, as when an index is still being built, the entry is rejected with
+ * REQUEST_TIMED_OUT and nothing is written.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
@@ -27,12 +27,12 @@ export interface KeyLookupsOptions {
 
 interface Waiting {
   readonly input: Input;
-  /** Undefined until its lookup is over. */
+  /** Undefined until the lookup completes. */
   outcome: BarnabasError | 'found' | undefined;
 }
 
 export class KeyLookups {
-  /** By partition and producer. */
+  /** One queue per partition and producer. */
   readonly #lines = new Map<string, Waiting[]>();
 
   constructor(private readonly options: KeyLookupsOptions) {}
@@ -85,13 +85,13 @@ export class KeyLookups {
   }
 }
 
-/** Undefined for batches without a producer: nothing says in which order they come. */
+/** The queue key. Undefined for batches without a producer id, which have no defined order. */
 function lineOf({ topicId, partition }: ReplicaPartition, { batches }: Input): string | undefined {
   try {
     const { producerId } = readBatchHeader(batches as Buffer);
     return producerId === -1 ? undefined : `${topicId}/${partition}/${producerId}`;
   } catch {
-    // The log says what is wrong.
+    // The log will report the malformed batch.
     return undefined;
   }
 }

@@ -1,15 +1,17 @@
-/** From a topic name and a partition number to the replica that this broker leads, or to the error that says why not. */
+/**
+ * Resolves a topic name and partition number to the replica that this broker leads, or throws the appropriate error.
+ */
 import { NO_LEADER, topicNameProblem } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { refusals } from '../core/index.js';
 import type { ReplicaDriver, ReplicaPartition } from './replica-driver.js';
 
-/** What a client asks for. */
+/** A partition named in a client request. */
 export interface AskedPartition {
   readonly topic: string;
   readonly partition: number;
-  /** Of the topic that it means; absent or empty: the one that has the name. */
+  /** The expected topic id. If absent or empty, the topic that currently has the name is used. */
   readonly topicId?: string | undefined;
 }
 
@@ -20,9 +22,9 @@ export class LeaderLookup {
   ) {}
 
   /**
-   * The partition, led here. `leaderEpoch` is what the client knows, -1 or absent if nothing. Throws
+   * Returns the partition if this broker leads it. `leaderEpoch` is the client's, or -1 or absent if unknown. Throws
    * UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, INCONSISTENT_TOPIC_ID, NOT_LEADER_OR_FOLLOWER,
-   * LEADER_NOT_AVAILABLE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, KAFKA_STORAGE_ERROR.
+   * LEADER_NOT_AVAILABLE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH or KAFKA_STORAGE_ERROR.
    */
   partition(asked: AskedPartition, leaderEpoch?: number): ReplicaPartition {
     const replica = this.#find(asked);
@@ -31,7 +33,7 @@ export class LeaderLookup {
     return replica;
   }
 
-  /** The partition, led or followed here. Throws the same, but for whom it would have been led elsewhere. */
+  /** Like `partition`, with the same errors, but also accepts a follower replica. */
   readable(asked: AskedPartition, leaderEpoch?: number): ReplicaPartition {
     const replica = this.#find(asked);
     const refusal = replica.readRefusal(leaderEpoch);
@@ -39,7 +41,7 @@ export class LeaderLookup {
     return replica;
   }
 
-  /** The topic as the metadata log has it. */
+  /** Returns the topic's metadata. */
   topic(name: string): TopicImage {
     const topic = this.image().topics.named(name);
     if (topic === undefined) throw unknownTopic(name);
@@ -65,7 +67,7 @@ export class LeaderLookup {
   }
 }
 
-/** Epochs and offsets of another topic of the same name would mean nothing to the client, and its own nothing here. */
+/** Epochs and offsets are not comparable between two topics that have had the same name. */
 function checkTopicId({ topic, topicId: asked = '' }: AskedPartition, topicId: string): void {
   if (asked !== '' && asked !== topicId) throw refusals.anotherTopic({ topic, topicId }, asked);
 }

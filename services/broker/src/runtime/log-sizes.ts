@@ -1,6 +1,6 @@
 /**
- * Size, start and end of each partition's log on this broker, for metrics: the largest ones, so that their number is
- * bounded. A log that has not been opened since the start is left out: its size is known on disk only.
+ * Per-partition metrics for log size, start offset and end offset. Only the largest logs are reported, to bound the
+ * number of series. Logs that have not been opened since startup are omitted, because their size is not in memory.
  */
 import type { Metrics, Sample } from '@barnabas/common';
 import type { PartitionLog } from '@barnabas/log';

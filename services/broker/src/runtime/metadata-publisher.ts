@@ -1,4 +1,4 @@
-/** Brings changes of metadata to the replicas: configuration first, then brokers, then who holds and leads what. */
+/** Applies metadata changes to the replicas: first configuration, then brokers, then assignments and leadership. */
 import { changesBetween, emptyImage } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 import { assignmentChanges } from '../core/index.js';
@@ -16,7 +16,7 @@ export class ReplicaPublisher implements MetadataPublisher {
     private readonly configs: TopicConfigs,
   ) {}
 
-  /** Until there is a driver only configurations are kept; it then gets everything that the image says so far. */
+  /** Attaches the driver and applies the whole current image to it. Until then, only configuration is tracked. */
   attach(driver: ReplicaDriver, image: MetadataImage, onPublished: () => void = () => {}): void {
     this.#driver = driver;
     this.#onPublished = onPublished;
@@ -30,7 +30,7 @@ export class ReplicaPublisher implements MetadataPublisher {
     const driver = this.#driver;
     if (driver === undefined) return;
     if (changes.changedBrokerConfigs.size + changes.changedTopicConfigs.size > 0) this.#reconfigure(driver, changes);
-    // Before what they hold: who may join an in-sync set depends on it.
+    // Brokers go before assignments, because ISR eligibility depends on them.
     if (changes.changedBrokers.size > 0) driver.brokers(viewsOf(image));
     this.#assign(driver, changes, image);
     driver.caughtUp(image.offset);
@@ -42,7 +42,7 @@ export class ReplicaPublisher implements MetadataPublisher {
     if (assigned.length > 0) driver.assigned(assigned);
   }
 
-  /** Logs that are open take their new rules at once; others get them when they open. */
+  /** Applies new configuration to open logs immediately. Other logs get it when they open. */
   #reconfigure(driver: ReplicaDriver, { changedBrokerConfigs, changedTopicConfigs }: ImageChanges): void {
     for (const partition of driver.partitions()) {
       if (changedBrokerConfigs.size === 0 && !changedTopicConfigs.has(partition.topic)) continue;

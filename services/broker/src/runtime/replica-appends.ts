@@ -1,10 +1,10 @@
 /**
- * Appends to the logs of replicas: what producers send to a leader here, and what leaders send to a
- * follower here. Whether the log has taken it is told inside the turn that ordered it (TU1 of turns.ts);
- * that it is stable, or that the disk has failed, once the disk has spoken.
+ * Appends to local logs: producers' batches on a leader, and the leader's batches on a follower. Acceptance or
+ * rejection is reported within the turn that requested the append (TU1 in turns.ts). Durability or a disk failure is
+ * reported when the write completes.
  *
- * What becomes of an append is told of the partition that made it: one that was taken away and is here
- * again has another log.
+ * Results go to the partition object that made the append. A replica that was removed and added again has a different
+ * log.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Logger } from '@barnabas/common';
@@ -26,10 +26,10 @@ export interface ReplicaAppendsOptions {
   readonly logger: Logger;
   readonly metrics: BrokerMetrics;
   readonly room?: DiskRoom | undefined;
-  /** The log end of a partition led here has moved. */
+  /** The log end offset has advanced on a leader. */
   readonly onLed: (partition: ReplicaPartition) => void;
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
-  /** There is no room for what the leader has sent. */
+  /** There is no disk space for the leader's batches. */
   readonly onFull: (partition: ReplicaPartition, handle: number) => void;
 }
 
@@ -56,13 +56,13 @@ export class ReplicaAppends {
     const endOffset = lastOffset + 1;
     turns.within({ type: 'appended', partition, produce, baseOffset, endOffset, logAppendTimeMs, duplicate });
     if (!duplicate) metrics.appended(partition.topic, endOffset - baseOffset, produce.sizeInBytes);
-    // Followers are sent it while this disk still syncs: acks=all costs the slower of two syncs, not their sum. Safe
-    // because a log that may have lost a suffix never goes on in its leader epoch (replication.md, R7).
+    // Replicate while the local sync is still running, so that acks=all costs the slower of two syncs, not their sum.
+    // This is safe because a log that may have lost a suffix never continues in its leader epoch (replication.md, R7).
     onLed(partition);
     this.#awaitStable(partition, log, result, () => token.written());
   }
 
-  /** A leader's batches, as they are. */
+  /** Appends the leader's batches unchanged. */
   asFollower(partition: ReplicaPartition, handle: number, data: InboundBatches): void {
     const { turns, logger, metrics, room, onFailed, onFull } = this.options;
     const log = this.options.logs.ofOnline(partition);

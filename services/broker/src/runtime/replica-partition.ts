@@ -1,13 +1,13 @@
-/** A partition as the runtime has it: with the tokens of produce requests that wait for answers. */
+/** The runtime's partition type, parameterized with the tokens of waiting produce requests. */
 import type { Partition, ProduceOutcome } from '../core/index.js';
 
-/** Who sent a produce entry. */
+/** Callbacks to the sender of a produce entry. */
 export interface ProduceToken {
-  /** The entry's one answer. */
+  /** Delivers the entry's response. Called exactly once. */
   answer(outcome: ProduceOutcome): void;
-  /** The log has taken the batches; `written` will follow. */
+  /** The log has accepted the batches. `written` will follow. */
   appended(): void;
-  /** The batches no longer wait for the disk. */
+  /** The batches are no longer waiting for the disk. */
   written(): void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What the replica manager does when time has passed: deadlines of produce entries, the look for
- * followers that lag, and what is tried again after a pause. Nothing of it happens after `stop`.
+ * The replica manager's timers: produce deadlines, the check for lagging followers, and retry backoffs. None fires
+ * after `stop`.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { Event } from './turns.js';
@@ -21,7 +21,7 @@ export class ReplicaTimers {
 
   constructor(private readonly options: ReplicaTimersOptions) {}
 
-  /** Sends `tick` at this time (monotonic milliseconds); replaces an earlier wish. */
+  /** Sends `tick` at this time (monotonic milliseconds). Replaces any earlier call. */
   wakeAt(at: number): void {
     const { clock, timers, take } = this.options;
     this.#deadline?.cancel();
@@ -31,7 +31,7 @@ export class ReplicaTimers {
     });
   }
 
-  /** Sends `isrCheck` again and again from now on, twice in the time in which a follower falls out. */
+  /** Starts sending `isrCheck` periodically, at half of replica.lag.time.max.ms. */
   checkIsr(): void {
     const { clock, timers, replicaLagTimeMaxMs, take } = this.options;
     if (this.#stopped) return;

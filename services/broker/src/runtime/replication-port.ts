@@ -1,27 +1,27 @@
-/** What the driver of replicas and the streams between brokers have to do with each other. */
+/** The interface between the replica driver and the inter-broker streams. */
 import type { Follow, IsrProposal } from '../core/index.js';
 import type { ReplicaPartition } from './replica-partition.js';
 
-/** Where a follower's log ends, for its leader. */
+/** The part of a Follow request that describes the follower's log. */
 export type Question = Omit<Follow, 'brokerId' | 'brokerEpoch'>;
 
-/** The streams to leaders, and the way to the controller. */
+/** Outgoing messages to leaders and to the controller. */
 export interface ReplicationPort {
   attach(partition: ReplicaPartition, leader: number): void;
   detach(partition: ReplicaPartition, leader: number): void;
   ask(partition: ReplicaPartition, handle: number, question: Question): void;
-  /** `isFull`: there is no room for what the leader has sent. */
+  /** `isFull` reports that there is no disk space for the leader's batches. */
   acknowledge(partition: ReplicaPartition, handle: number, isFull?: boolean): void;
-  /** Tells the controller that a replica cannot be used. */
+  /** Reports an offline replica to the controller. */
   reportOffline(partition: ReplicaPartition, leaderEpoch: number): void;
-  /** `again`: not at once. */
+  /** `again` marks a retry, which is sent after a backoff. */
   propose(partition: ReplicaPartition, proposal: IsrProposal, again: boolean): void;
 }
 
-/** A leader's batches on their way into the log; `release` when they no longer take memory. */
+/** Batches received from a leader. Call `release` once they are no longer held in memory. */
 export interface InboundBatches {
   readonly bytes: Uint8Array;
-  /** The log has them: `release` follows. */
+  /** The log has accepted the batches, and `release` will be called later. */
   taken: boolean;
   release(): void;
 }

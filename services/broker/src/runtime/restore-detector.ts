@@ -35,13 +35,15 @@ export class RestoreDetector {
     return this.options.disk.mark?.generation ?? 0;
   }
 
-  /** How far this broker has seen the metadata: in its previous run until it has registered, then in this one. */
+  /**
+   * The latest metadata that this broker has seen: from its previous run until it has registered, then from this one.
+   */
   get seen(): internal.MetadataSeen | undefined {
     return this.#isVerified ? this.#seenNow() : this.options.disk.mark?.metadata;
   }
 
   /**
-   * Takes the response to a registration. If the disk is outdated, gives it `newId` and returns false: the broker must
+   * Checks a registration response. If the disk is outdated, assigns it `newId` and returns false: the broker must then
    * register again with that id.
    */
   async verify(
@@ -81,7 +83,7 @@ export class RestoreDetector {
     if (this.options.clock.monotonic() - this.#advancedAtMs >= GENERATION_INTERVAL_MS) void this.advance();
   }
 
-  /** Never rejects: if the write fails, the previous generation is still true. */
+  /** Never rejects. If the write fails, the previous generation remains valid. */
   advance(): Promise<void> {
     if (!this.#isVerified) return Promise.resolve();
     this.#advancing ??= this.#advance().finally(() => (this.#advancing = undefined));
@@ -111,7 +113,7 @@ export class RestoreDetector {
   }
 }
 
-/** A running broker cannot take metadata back. */
+/** A running broker cannot roll back metadata that it has applied. */
 export function metadataRolledBack(): BarnabasError {
   return new BarnabasError(
     'INVALID_REGISTRATION',

@@ -1,8 +1,8 @@
 /**
- * Logs on disk that the metadata log no longer gives to this broker: their topics were deleted, or
- * their replicas moved, while the broker was down; or the metadata log has lost them. They are put aside
- * for a while, and are used again if they are wanted again. Called once the broker has caught up; before,
- * an old image would take new logs for strays.
+ * Moves stray logs aside. A stray log is on disk but no longer assigned to this broker: its topic was deleted or its
+ * replica reassigned while the broker was down, or the metadata log has lost it. Strays are kept for `keepMs` and
+ * reused if they are assigned again. Call this only after the broker has caught up on metadata, since a stale image
+ * would make new logs look like strays.
  */
 import type { Logger } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';

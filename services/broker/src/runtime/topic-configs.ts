@@ -1,4 +1,4 @@
-/** The effective configuration of topics on this broker, worked out once for each change of metadata. */
+/** Caches the effective configuration of topics on this broker until the metadata changes. */
 import {
   ALL_LOG_DIRS,
   cordonedLogDirs,
@@ -17,7 +17,7 @@ interface Known {
   readonly throttled: Readonly<Record<ReplicationSide, ReadonlySet<string>>>;
 }
 
-/** Whose part of replication: Kafka has a rate and a list of replicas for each. */
+/** Kafka has a throttle rate and a list of throttled replicas for each side of replication. */
 export type ReplicationSide = 'leader' | 'follower';
 
 export class TopicConfigs {
@@ -27,7 +27,7 @@ export class TopicConfigs {
 
   constructor(private readonly broker: ConfiguredBroker) {}
 
-  /** Forgets what the changes may have made wrong. */
+  /** Invalidates the entries that the changes may affect. */
   update(changes: ImageChanges, image: MetadataImage): void {
     this.#image = image;
     if (changes.changedBrokerConfigs.size > 0) {
@@ -42,7 +42,7 @@ export class TopicConfigs {
     return this.#of(topic).topic;
   }
 
-  /** Bytes a second; Infinity unless it is limited. */
+  /** In bytes per second, or Infinity if unlimited. */
   throttledRate(side: ReplicationSide): number {
     const known = this.#rates.get(side);
     if (known !== undefined) return known;
@@ -52,13 +52,13 @@ export class TopicConfigs {
     return value;
   }
 
-  /** Whether the topic names this partition's replica on that broker. */
+  /** Whether the topic's throttled replicas include this partition's replica on the given broker. */
   isThrottled(side: ReplicationSide, topic: string, partition: number, brokerId: number): boolean {
     const replicas = this.#of(topic).throttled[side];
     return replicas.size > 0 && (replicas.has('*') || replicas.has(`${partition}:${brokerId}`));
   }
 
-  /** Whether a directory of this broker gets no new logs. */
+  /** Whether a log directory is cordoned, that is, excluded from receiving new logs. */
   isCordoned(directory: string): boolean {
     const cordoned = cordonedLogDirs(this.#image, this.broker);
     return cordoned.includes(directory) || cordoned.includes(ALL_LOG_DIRS);

@@ -1,14 +1,13 @@
 /**
- * The turns of the replica manager. A turn is: one event in, its effects carried out in order. Turns
- * are synchronous and never overlap, so what the core decides is what the disk gets.
+ * The replica manager's event loop. A turn handles one event and executes its effects in order. Turns are synchronous
+ * and never overlap, so writes reach the log exactly as the core decided them.
  *
- * Owns the events that wait for their turn, and the end of all turns. What an effect means is
- * replica-effects.ts.
+ * Owns the event queue and its shutdown. The effects are implemented in replica-effects.ts.
  *
  * Rules:
- *   TU1  an append is carried out, and reported back, inside the turn that ordered it (`within`)
- *   TU2  an event that comes up while a turn runs waits for its end (`take`)
- *   TU3  a broken invariant ends the turns: no more events are taken, and `onFault` is told once
+ *   TU1  an append is executed, and its result reported, within the turn that requested it (`within`)
+ *   TU2  an event raised during a turn waits until that turn ends (`take`)
+ *   TU3  an invariant violation stops the loop: no more events are accepted, and `onFault` is called once
  */
 import { InvariantError } from '@barnabas/common';
 import type { ReplicaEffect, ReplicaEvent, ReplicaManager } from '../core/index.js';
@@ -21,7 +20,7 @@ export type Effect = ReplicaEffect<ProduceToken>;
 export interface TurnsOptions {
   readonly manager: ReplicaManager<ProduceToken>;
   readonly carryOut: (effect: Effect) => void;
-  /** Nothing waits for its turn any more. */
+  /** Called when the event queue is empty. */
   readonly onRest: () => void;
   /** There will be no more turns. */
   readonly onEnd: () => void;
@@ -54,7 +53,7 @@ export class Turns {
     }
   }
 
-  /** For what an effect that is being carried out has to report, before anything else. */
+  /** Handles an event immediately, ahead of the queue. Used by a running effect to report its result. */
   within(event: Event): void {
     this.#turn(event);
   }
