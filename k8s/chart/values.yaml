@@ -133,7 +133,7 @@ controller:
 
 broker:
   replicas: 3
-  # Brokers in each pod, a process each: one uses about one CPU (docs/operations.md#all-processors-of-a-machine). The
+  # Brokers in each pod, a process each: one uses about one CPU (docs/operations.md#run-multiple-brokers-per-machine). The
   # resources below are for all of them. Before you lower it, decommission the last ones.
   perPod: 1
   config: {}

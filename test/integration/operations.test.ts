@@ -140,7 +140,7 @@ const quorum = () => json<Quorum>('barnabas quorum describe');
 const votersOf = async () => (await quorum()).voters.map(({ id }) => id).sort();
 const topics = async () => (await json<{ name: string }[]>('barnabas topics list')).map(({ name }) => name);
 
-const FOUND = commands('Found a cluster with one controller', 'Grow from one to three, and to five');
+const FOUND = commands('Bootstrap a cluster', 'Add controllers');
 // Elsewhere than on Linux only 127.0.0.1 is there.
 const onLinux = process.platform === 'linux' ? test : test.skip;
 
@@ -150,19 +150,19 @@ onLinux(
     await follow(FOUND);
     expect(await votersOf()).toEqual([1]);
 
-    await follow(commands('Grow from one to three, and to five', 'Replace a controller that is dead'));
+    await follow(commands('Add controllers', 'Replace a failed controller'));
     expect(await votersOf()).toEqual([1, 2, 3, 4, 5]);
     expect(await topics()).toEqual(['before']);
 
     const lost = (await quorum()).voters.find(({ id }) => id === 5)?.directoryId;
     await stop('c5');
     rmSync(path.join(root, 'c5', 'data'), { recursive: true });
-    await follow(commands('Replace a controller that is dead', 'Take a controller out'));
+    await follow(commands('Replace a failed controller', 'Remove a controller'));
     const { voters } = await quorum();
     expect(voters.map(({ id }) => id).sort()).toEqual([1, 2, 3, 4, 5]);
     expect(voters.find(({ id }) => id === 5)?.directoryId).not.toBe(lost);
 
-    await follow(commands('Take a controller out', 'When a majority is lost'));
+    await follow(commands('Remove a controller', 'Recover from quorum loss'));
     expect(await votersOf()).toEqual([2, 3, 4, 5]);
     expect((await quorum()).leaderId).not.toBe(1);
     expect(await topics()).toEqual(['after', 'before']);
@@ -185,10 +185,10 @@ onLinux(
     await add('b3');
     await run('b1', 'barnabas topics create clicks --partitions 6 --replication-factor 2');
     await run('b1', 'seq 1000 | barnabas produce clicks');
-    await follow(commands('See what needs a look', 'Add a broker'));
+    await follow(commands('Find unhealthy partitions', 'Add a broker'));
     await add('b4');
 
-    await follow(commands('Add a broker', 'Raise the replication factor'));
+    await follow(commands('Add a broker', 'Increase the replication factor'));
     const replicas = async () => {
       const [topic] = await json<Topic[]>('barnabas topics describe clicks');
       return topic?.partitions.map((partition) => partition.replicas) ?? [];
@@ -196,10 +196,10 @@ onLinux(
     const topics = await json<Topic[]>('barnabas topics describe');
     expect(topics.flatMap(({ partitions }) => partitions.flatMap((partition) => partition.replicas))).toContain(4);
 
-    await follow(commands('Raise the replication factor', 'Take a broker out for good'));
+    await follow(commands('Increase the replication factor', 'Decommission a broker'));
     expect((await replicas()).map(({ length }) => length)).toEqual([3, 3, 3, 3, 3, 3]);
 
-    await follow(commands('Take a broker out for good', 'Replace a broker that is dead'));
+    await follow(commands('Decommission a broker', 'Replace a failed broker'));
     expect((await replicas()).map((ids) => [...ids].sort())).toEqual(Array.from({ length: 6 }, () => [1, 2, 4]));
     const values = await run('b1', 'barnabas consume clicks --from-beginning --exit-at-end');
     expect(values.trim().split('\n').length).toBe(1_000);

@@ -203,7 +203,7 @@ function brokerCount() {
 export const nodeConfig = defineConfig({
   'barnabas.brokers.per.machine': key(brokerCount(), {
     default: 1,
-    doc: 'How many brokers the node runs, each in a process of its own, since one uses about one processor; auto: as many as there are processors (docs/operations.md#all-processors-of-a-machine).',
+    doc: 'How many brokers the node runs, each in a process of its own, since one uses about one processor; auto: as many as there are processors (docs/operations.md#run-multiple-brokers-per-machine).',
   }),
   'listener.security.protocol.map': key(protocolMap(), {
     default: new Map(),

@@ -72,7 +72,7 @@ export const brokerConfig = defineConfig(
     'log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of partition logs.' }),
     'log.dirs': key(list(string({ minLength: 1 }), { min: 1, unique: true }), {
       default: null,
-      doc: 'Directories of partition logs, on a disk each, instead of log.dir (docs/operations.md#several-disks).',
+      doc: 'Directories of partition logs, on a disk each, instead of log.dir (docs/operations.md#multiple-disks-jbod).',
     }),
     listeners: key(listeners(), {
       default: [{ name: 'CLIENT', host: '', port: 7700 }],
