@@ -4,7 +4,7 @@ export { brokerConfig, logDirectories } from './config.js';
 export type { BrokerConfig } from './config.js';
 export type { OpenLogs } from './replica-node.js';
 export { stateRecordDecoder } from './state-records.js';
-/** For composition roots and tools, which know metadata through the roles alone. */
+/** Re-exported for composition roots and tools, which access metadata only through the roles. */
 export * from '@barnabas/metadata/acls';
 export * from '@barnabas/access';
 export * from '@barnabas/quotas';

@@ -1,4 +1,4 @@
-/** barnabas.internal.v1.ReplicationService of a broker: hands streams to the node, once there is one that serves. */
+/** The broker's barnabas.internal.v1.ReplicationService. Passes streams to the node once it is serving. */
 import type { InvariantError, Timers } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -6,7 +6,7 @@ import type { ServiceRegistration } from '@barnabas/rpc';
 import type { LeaderSide } from './replication/leader-side.js';
 import { gatheredFollowerStream } from './replication/messages.js';
 
-/** `leaderSide` gives undefined before the broker has registered and been unfenced, and once it stops (race 19). */
+/** `leaderSide` returns undefined until the broker is registered and unfenced, and again once it stops (race 19). */
 export function replicationService(
   leaderSide: () => LeaderSide | undefined,
   timers: Timers,

@@ -1,9 +1,8 @@
 /**
- * Answers of one shard that wait until what they rest on is committed: until the high watermark has
- * reached the log end that their decision left behind (SH3 of coordinator-shard.ts).
+ * Holds a shard's responses until the records they depend on are committed, that is, until the high watermark reaches
+ * the log end offset as of their decision (SH3 in coordinator-shard.ts).
  *
- * All wait equally long, and the log end only grows, so one queue is in order of offsets and of
- * deadlines at once.
+ * All waits have the same timeout and the log end only grows, so one queue is ordered by both offset and deadline.
  */
 import { deferred } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
@@ -34,7 +33,7 @@ export class CommitWaits {
     return this.#waits.length;
   }
 
-  /** Resolves when the high watermark has reached the offset; rejects with what `late` says after the timeout. */
+  /** Resolves when the high watermark reaches the offset. On timeout, rejects with the error from `late`. */
   reached(endOffset: number, late: () => BarnabasError): Promise<void> {
     const { timeoutMs, clock } = this.options;
     const wait = { endOffset, late, deadline: clock.monotonic() + timeoutMs, done: deferred<void>() };
@@ -53,7 +52,7 @@ export class CommitWaits {
     this.#timer = undefined;
   }
 
-  /** Rejects all that wait. */
+  /** Rejects all pending waits. */
   fail(error: BarnabasError): void {
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -1,19 +1,19 @@
 /**
- * The log of one partition of an internal topic as its coordinator uses it, for as long as this broker
- * leads the partition in one leader epoch. A port: replica-coordinator-log.ts has the real one.
+ * A coordinator's interface to one partition of an internal topic. It is valid while this broker leads the partition in
+ * one leader epoch. The production implementation is in replica-coordinator-log.ts.
  *
  * Rules for implementations:
- *   COL1  `append` says in the same turn whether the batch is in the log; nothing else is appended meanwhile
- *   COL2  the listener is told of every step of the high watermark, and of the end of the leadership once;
- *         it may not append from inside of either
- *   COL3  the buffer of a batch is the caller's again when `append` returns
+ *   COL1  `append` reports synchronously whether the batch is in the log; nothing else is appended meanwhile
+ *   COL2  the listener is notified of every high watermark advance, and once when leadership ends;
+ *         it must not append from either callback
+ *   COL3  the caller may reuse the batch's buffer once `append` returns
  */
 import type { ReadRequest, ReadResult } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 
 export interface CoordinatorLogListener {
   onHighWatermark(): void;
-  /** This broker does not lead the partition any more, or cannot use its log; nothing follows. */
+  /** This broker no longer leads the partition, or its log is unusable. No further calls follow. */
   onUnavailable(error: BarnabasError): void;
 }
 
@@ -21,11 +21,11 @@ export interface CoordinatorLog {
   readonly logStartOffset: number;
   readonly logEndOffset: number;
   readonly highWatermark: number;
-  /** No batch may be larger. */
+  /** Maximum size of a batch. */
   readonly maxBatchBytes: number;
-  /** Appends one batch, as acks=all does; undefined when it is in the log, else why it is not. */
+  /** Appends one batch with acks=all. Returns undefined if it is in the log, or else the error. */
   append(batch: Buffer, timeoutMs: number): BarnabasError | undefined;
   read(request: ReadRequest): Promise<ReadResult>;
-  /** Until the returned function is called. */
+  /** Registers a listener. Returns a function that removes it. */
   listen(listener: CoordinatorLogListener): () => void;
 }

@@ -1,4 +1,4 @@
-/** What of a call to a coordinator travels in its answer: every typed error. A broken invariant is no answer. */
+/** Converts a coordinator error for inclusion in a response. Invariant violations are rethrown. */
 import { InvariantError } from '@barnabas/common';
 import { errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { ErrorMessage } from '@barnabas/protocol';

@@ -1,15 +1,15 @@
-/** What has come of a request to a shard. */
+/** The result of a request to a shard. */
 import { BarnabasError } from '@barnabas/protocol';
 
 export type Outcome<R> =
-  /** It may leave once the high watermark has reached `endOffset`. */
+  /** The response may be sent once the high watermark reaches `endOffset`. */
   | { readonly kind: 'answer'; readonly response: R; readonly endOffset: number; readonly wrote: boolean }
-  /** As the shard has decided, on what it knows up to `endOffset`. */
+  /** The shard rejected the request, based on its state up to `endOffset`. */
   | { readonly kind: 'refused'; readonly error: BarnabasError; readonly endOffset: number }
-  /** Not decided, or not written. */
+  /** No decision was made, or its records were not written. */
   | { readonly kind: 'failed'; readonly error: BarnabasError };
 
-/** Of a decision of which nothing, or only a sound beginning, is in the log. */
+/** The error for a decision whose records were not appended, or only a consistent prefix of them. */
 export function notWritten(refusal: BarnabasError): BarnabasError {
   const { errorName, facts, message } = refusal;
   if (errorName === 'RECORD_LIST_TOO_LARGE') return refusal;
@@ -21,7 +21,7 @@ export function notWritten(refusal: BarnabasError): BarnabasError {
   });
 }
 
-/** Written, and not committed in time. */
+/** The records were written but not committed in time. */
 export function undecided(): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
@@ -29,7 +29,7 @@ export function undecided(): BarnabasError {
   );
 }
 
-/** Nothing was written, and what the answer rests on was not committed in time. */
+/** Nothing was written, and the state behind the response was not committed in time. */
 export function notCommitted(): BarnabasError {
   return new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',

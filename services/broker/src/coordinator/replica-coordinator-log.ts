@@ -1,8 +1,8 @@
 /**
- * A partition of an internal topic in the hands of the replica driver.
+ * Implements CoordinatorLog on top of the replica driver.
  *
- * `append` must not be called from inside of the driver's turns, where an entry would only be queued:
- * requests, timers and metadata publishers are outside of them, what the driver calls back is not.
+ * `append` must not be called during one of the driver's turns, because the entry would only be queued. Requests,
+ * timers and metadata publishers run outside those turns, but the driver's callbacks run inside them.
  */
 import { assert } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
@@ -42,7 +42,7 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
 
   append(batch: Buffer, timeoutMs: number): BarnabasError | undefined {
     const { driver, partition, log, clock } = this.options;
-    // A log that is being opened would make the entry wait, and with it the knowledge of its fate.
+    // A log that is still opening would queue the entry, and the result would not be known synchronously.
     if (partition.log.kind !== 'online') return partition.refusal() ?? notReady();
     if (log.isSaturated) return saturated();
     const token = new AppendToken();
@@ -61,7 +61,9 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
   }
 }
 
-/** What happens to the entry later is seen by the high watermark, or by the end of the leadership. */
+/**
+ * Captures the immediate result of an append. Its later outcome shows in the high watermark or the loss of leadership.
+ */
 class AppendToken implements ProduceToken {
   #isAppended = false;
   #refusal: BarnabasError | undefined;

@@ -1,10 +1,8 @@
 /**
- * Fills a shard with what its partition holds: every record up to the log end, committed or not (SH1 of
- * coordinator-shard.ts). Only this broker appends to the partition meanwhile, since it leads it, so the log
- * end stands still.
+ * Loads a shard by replaying its partition up to the log end, including uncommitted records (SH1 in
+ * coordinator-shard.ts). The log end does not move meanwhile, because this broker is the leader and the only writer.
  *
- * Reads a piece at a time, and gives the event loop to others between pieces: a log of a million records
- * takes seconds.
+ * The log is read in chunks, yielding to the event loop in between, since a million records take seconds to load.
  */
 import { deferred } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
@@ -17,16 +15,16 @@ export interface LoadOptions<R> {
   readonly codec: RecordCodec<R>;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** The shard is not wanted any more: loading ends. */
+  /** Returns true once the shard is no longer needed, which cancels loading. */
   readonly isOver: () => boolean;
 }
 
 const READ_BYTES = 256 * 1024;
-/** Records between two looks at the clock, and how long may pass before others go on. */
+/** The clock is checked every RECORDS_PER_LOOK records, and the loader yields after SLICE_MS. */
 const RECORDS_PER_LOOK = 64;
 const SLICE_MS = 10;
 
-/** False when it was cut short. Rejects with what reading says, and with CORRUPT_MESSAGE for an unknown record. */
+/** Returns false if cancelled. Rejects on a read error, or with CORRUPT_MESSAGE for an unknown record. */
 export async function loadShard<R>(shard: CoordinatorShard<R>, options: LoadOptions<R>): Promise<boolean> {
   const { log, isOver } = options;
   const { logEndOffset: maxOffset } = log;
@@ -41,7 +39,7 @@ export async function loadShard<R>(shard: CoordinatorShard<R>, options: LoadOpti
   return true;
 }
 
-/** False when it was cut short. */
+/** Returns false if cancelled. */
 async function replay<R>(
   shard: CoordinatorShard<R>,
   batches: readonly Buffer[],

@@ -1,11 +1,11 @@
 /**
- * LogService/DeleteRecords: raises log start offsets, durably, at once, on all replicas whose brokers serve.
+ * LogService/DeleteRecords: immediately and durably advances the log start offset on all replicas whose brokers are
+ * serving.
  *
- * The call fails with INVALID_REQUEST for too many entries. Each entry has its own error: those of
- * leader-lookup.ts, INVALID_TOPIC_EXCEPTION (an internal topic), OFFSET_OUT_OF_RANGE (above the high
- * watermark, or below -1), KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT (a replica has not followed in time; it
- * will when it can).
- * An offset below the log start changes nothing and is no error.
+ * The call fails with INVALID_REQUEST if it has too many entries. Each entry can fail independently, with the errors of
+ * leader-lookup.ts, INVALID_TOPIC_EXCEPTION (an internal topic), OFFSET_OUT_OF_RANGE (above the high watermark, or
+ * below -1), KAFKA_STORAGE_ERROR, or REQUEST_TIMED_OUT (a replica has not applied the deletion yet, but will). An
+ * offset below the log start is a no-op.
  */
 import { InvariantError, deferred } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
@@ -17,9 +17,9 @@ import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 
 const MAX_ENTRIES = 10_000;
-/** How long replicas may take: Kafka's default of a deletion's timeout is that of its admin client. */
+/** How long to wait for the replicas. As in Kafka, this follows the admin client's default timeout. */
 const REPLICAS_TIMEOUT_MS = 30_000;
-/** Everything that is committed. */
+/** Deletes all committed records. */
 const TO_HIGH_WATERMARK = -1;
 
 export interface DeletionAccess {
@@ -61,8 +61,8 @@ async function cut(
 }
 
 /**
- * Resolves when every replica whose broker serves has a log start at or above the offset. Rejects with
- * REQUEST_TIMED_OUT, or with why this broker does not lead any more.
+ * Resolves once every replica on a serving broker has a log start at or above the offset. Rejects with
+ * REQUEST_TIMED_OUT, or with the reason why this broker no longer leads.
  */
 async function whenDeletedEverywhere(
   partition: ReplicaPartition,

@@ -1,13 +1,13 @@
 /**
- * LogService/InitProducerId: producer ids, from blocks that the controller hands to this broker alone
- * (KIP-730), so that most calls need no request to the controller.
+ * LogService/InitProducerId. Producer ids come from blocks that the controller allocates exclusively to this broker
+ * (KIP-730), so most calls do not contact the controller.
  *
- * Errors: those of the call to the controller: NETWORK_EXCEPTION, REQUEST_TIMED_OUT, NOT_CONTROLLER;
- * BROKER_NOT_AVAILABLE while the broker registers again.
+ * Errors: NETWORK_EXCEPTION, REQUEST_TIMED_OUT or NOT_CONTROLLER from the call to the controller, and
+ * BROKER_NOT_AVAILABLE while the broker is re-registering.
  */
 import type { v1 } from '@barnabas/protocol';
 
-/** Ids from `next` on, as many as `left`. */
+/** The `left` remaining ids, starting at `next`. */
 interface Block {
   next: number;
   left: number;
@@ -24,7 +24,7 @@ export class ProducerIds {
 
   constructor(private readonly allocate: () => Promise<ProducerIdBlock>) {}
 
-  /** An id that no other producer in the cluster has. */
+  /** Returns a producer id that is unique in the cluster. */
   async next(): Promise<number> {
     // More callers may wait for a block than it has ids.
     while (this.#block.left === 0) {

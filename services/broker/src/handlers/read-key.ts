@@ -1,9 +1,9 @@
 /**
- * LogService/ReadKey: one page of the records of a key, from the index of the partition's log.
+ * LogService/ReadKey: returns one page of a key's records, using the partition's key index.
  *
- * Errors: those of leader-lookup.ts, INVALID_REQUEST (no key, a negative offset, a topic without key.index.enable),
- * OFFSET_NOT_AVAILABLE (a new leader does not know yet what is committed), KAFKA_STORAGE_ERROR. The first page after
- * key.index.enable was set waits until the index is built.
+ * Errors: those of leader-lookup.ts, INVALID_REQUEST (no key, a negative offset, or a topic without key.index.enable),
+ * OFFSET_NOT_AVAILABLE (a new leader does not yet know what is committed), KAFKA_STORAGE_ERROR. The first request after
+ * key.index.enable is set waits until the index is built.
  */
 import { InvariantError } from '@barnabas/common';
 import { partitionForKey } from '@barnabas/client';
@@ -40,7 +40,7 @@ async function read(
   const partition = asked ?? partitionForKey(key, lookup.topic(topic).partitions.length);
   const replica = lookup.partition({ topic, partition });
   const log = await driver.openLog(replica);
-  // Otherwise a reader might be told that there is less than it has written.
+  // Otherwise a client might not see its own writes.
   if (replica.isHighWatermarkBehindEpoch) throw refusals.offsetNotAvailable(replica);
   const committedOnly = isolationLevel === v1.IsolationLevel.READ_COMMITTED;
   const endOffset = committedOnly ? replica.lastStableOffset : replica.highWatermark;

@@ -1,4 +1,4 @@
-/** __transaction_state, as the configuration says that it is made. */
+/** Defines __transaction_state from the broker's configuration. */
 import { TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
 import type { BrokerConfig } from '../config.js';
 import { InternalTopic } from '../coordinator/internal-topic.js';

@@ -1,11 +1,11 @@
 /**
- * Where producers may write without asking the coordinator, which has noted it. One entry for each producer in a
- * partition: a later epoch replaces it.
+ * Caches the partitions where producers may write without verification, as recorded by the coordinator. There is one
+ * entry per producer and partition, and a later epoch replaces it.
  *
- * It holds for one leader epoch. Otherwise:
- *   1. B1 keeps a producer's partition when its transaction ends; the answer to EndParts is lost, and so is the lead.
- *   2. B2 is told, has kept nothing, and so the coordinator notes nothing.
- *   3. B1 leads again, and takes what the producer sends, although the coordinator would not tell B1 of its next epoch.
+ * An entry is valid for only one leader epoch. Otherwise:
+ *   1. B1 keeps a producer's partition when its transaction ends. The EndParts response is lost, as is B1's leadership.
+ *   2. B2 is notified and has kept nothing, so the coordinator records nothing.
+ *   3. B1 leads again and accepts the producer's writes, although the coordinator would not send B1 the next epoch.
  */
 import type { Clock } from '@barnabas/common';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
@@ -24,12 +24,12 @@ interface Verified {
 type Place = Pick<ReplicaPartition, 'topicId' | 'partition' | 'leaderEpoch'>;
 
 export class VerifiedProducers {
-  /** The one that was verified first comes first. */
+  /** Ordered by verification time, oldest first. */
   readonly #verified = new Map<string, Verified>();
 
   constructor(
     private readonly clock: Clock,
-    /** After this it is asked again, so that the transactional id does not expire. */
+    /** Entries expire after this time. Verifying again keeps the transactional id from expiring. */
     private readonly forMs: number,
   ) {}
 

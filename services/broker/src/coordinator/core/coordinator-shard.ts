@@ -1,60 +1,60 @@
 /**
- * What a coordinator is made of: a shard, the pure state machine over the records of one partition of an internal
- * topic. Groups, share groups and transactions each have one, in their folder core.
+ * A shard is the core of a coordinator: a pure state machine over the records of one partition of an internal topic.
+ * Groups, share groups and transactions each implement one in their `core` folder.
  *
  * Rules for the runtime (coordinator-runtime.ts):
- *   SH1  load every record of the partition, in order, then call `loaded` and `metadataChanged`, before the
- *        shard decides; then `metadataChanged` with every image that follows
- *   SH2  append the records of a decision and replay them before the next decision, or neither; a decision
- *        that could not be appended whole is replayed as far as it was
- *   SH3  an answer, also one that changes nothing, leaves when the high watermark has reached the log end
- *        that the decision left behind: it may rest on records that are not committed yet
- *   SH4  a shard whose partition is led elsewhere, or in another leader epoch, is dropped: what it appended
- *        and did not see committed may be gone
+ *   SH1  replay every record of the partition in order, then call `loaded` and `metadataChanged` before any
+ *        decision; afterwards call `metadataChanged` with every new image
+ *   SH2  either append and replay a decision's records before the next decision, or do neither; if only a prefix
+ *        was appended, replay that prefix
+ *   SH3  send a response, even a read-only one, only after the high watermark reaches the log end as of its
+ *        decision, because it may depend on uncommitted records
+ *   SH4  drop a shard when its partition's leader or leader epoch changes, because its uncommitted records may
+ *        be lost
  *   SH5  call `tick` at `wakeAt`
  */
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 
-/** When something happens, on both clocks. */
+/** The current time on both clocks. */
 export interface Now {
   /** For timeouts. */
   readonly monotonicMs: number;
-  /** For what is written down. */
+  /** For timestamps that are persisted. */
   readonly wallMs: number;
 }
 
-/** `Extra`: what a shard tells its runtime beside the answer. */
+/** `Extra` is additional data that a shard returns to its runtime along with the response. */
 export type CoordinatorDecision<R, T, Extra = unknown> = Extra & {
-  /** To be appended in order, then replayed. Every prefix leaves a sound state. */
+  /** Appended in order, then replayed. Every prefix must leave the shard in a consistent state. */
   readonly records: readonly R[];
   readonly response: T;
 };
 
 export interface CoordinatorShard<R, Extra = unknown> {
-  /** When `tick` has something to do, in monotonic milliseconds. */
+  /** When `tick` is next due, in monotonic milliseconds. */
   readonly wakeAt: number;
-  /** A record stands in the log. */
+  /** Applies a record that is in the log. */
   replay(record: R, now: Now): void;
   /** Every record of the partition has been replayed. */
   loaded(now: Now): void;
-  /** Throws an InvariantError where what these records have touched is unsound. */
+  /** Checks the state that these records touched, and throws an InvariantError if it is inconsistent. */
   check(records: readonly R[]): void;
-  /** Decisions that time asks for. What is not written stays due. */
+  /** Returns the decisions that are due at this time. Any that are not written remain due. */
   tick(now: Now, image: MetadataImage): readonly CoordinatorDecision<R, void, Extra>[];
-  /** Without `changes`: everything may have changed. */
+  /** If `changes` is omitted, anything may have changed. */
   metadataChanged(image: MetadataImage, changes?: ImageChanges): CoordinatorDecision<R, void, Extra>;
 }
 
-/** A record as bytes. */
+/** A serialized record. */
 export interface EncodedRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
 }
 
 export interface RecordCodec<R> {
-  /** The internal topic, for messages. */
+  /** Name of the internal topic, for error messages. */
   readonly topic: string;
   encode(record: R): EncodedRecord;
-  /** Throws CORRUPT_MESSAGE for what this version does not know. */
+  /** Throws CORRUPT_MESSAGE for a record that this version does not recognize. */
   decode(record: EncodedRecord): R;
 }

@@ -1,4 +1,4 @@
-/** The transaction coordinator, pure: see transaction-shard.ts. */
+/** The pure core of the transaction coordinator. See transaction-shard.ts. */
 export * from './record.js';
 export * from './settings.js';
 export * from './transaction-shard.js';

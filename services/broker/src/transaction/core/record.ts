@@ -1,13 +1,13 @@
-/** Records of __transaction_state, and their bytes: one type, the whole state of a transactional id. */
+/** Encoding of __transaction_state records. There is one record type, which holds a transactional id's entire state. */
 import { BarnabasError, TRANSACTION_STATE_TOPIC, internal } from '@barnabas/protocol';
 
 export interface TransactionRecord {
   readonly transactionalId: string;
-  /** Undefined: the id is forgotten. */
+  /** Undefined is a tombstone, which removes the id. */
   readonly value: Readonly<internal.TransactionValue> | undefined;
 }
 
-/** As in the log. */
+/** A record as stored in the log. */
 export interface EncodedTransactionRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
