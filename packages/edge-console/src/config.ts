@@ -11,16 +11,17 @@ export const consoleConfig = defineConfig(
   {
     'console.enable': key(boolean(), {
       default: null,
-      doc: 'Whether the gateway serves the console at http.port, under /console/. Not set: where http.host is this machine alone (127.0.0.1, ::1, localhost).',
+      doc: 'Whether the gateway serves the console under /console/ on http.port. If not set, it is enabled when http.host is a loopback address (127.0.0.1, ::1, localhost).',
     }),
     'console.connect.url': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'REST URL of the Connect workers whose connectors the console shows. If it is not set, the console uses a worker of this cluster at http://127.0.0.1:8083. Node must trust the certificate of an https:// address: NODE_EXTRA_CA_CERTS.',
+      doc: 'REST URL of the Connect workers whose connectors the console shows. If it is not set, the console uses a worker of this cluster at http://127.0.0.1:8083. For an https:// URL, Node.js must trust the certificate (NODE_EXTRA_CA_CERTS).',
     }),
     'console.connect.basic.auth.user.info': key(password(), {
       default: null,
       sensitive: true,
-      doc: 'USER:PASSWORD for those workers. Of several with commas between, as in barnabas.sasl.plain.users, the first.',
+      doc: 'Credentials for the Connect workers, as USER:PASSWORD. If the value is a comma-separated list, as in ' +
+      'barnabas.sasl.plain.users, the first entry is used.',
     }),
   },
   [

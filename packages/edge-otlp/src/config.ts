@@ -9,17 +9,21 @@ export const otlpConfig = defineConfig({
   ...httpApiKeys,
   'otlp.logs.topic': key(topicOrNone, {
     default: 'otlp_logs',
-    doc: 'Where logs go that OpenTelemetry’s SDKs and collectors export to the gateway: over gRPC at gateway.listeners, and by POST /v1/logs at http.port where http.api.enable allows it. The topic is made with its first record, as for any producer. Empty: the gateway takes no logs by OTLP.',
+    doc: 'Topic for logs that OpenTelemetry SDKs and collectors export to the gateway, over gRPC on gateway.listeners or with POST /v1/logs on http.port if http.api.enable allows it. The topic is auto-created on the first record, as for any producer. If empty, the gateway does not accept OTLP logs.',
   }),
-  'otlp.metrics.topic': key(topicOrNone, { default: 'otlp_metrics', doc: 'The same for metrics, and /v1/metrics.' }),
-  'otlp.traces.topic': key(topicOrNone, { default: 'otlp_spans', doc: 'The same for traces, and /v1/traces.' }),
+  'otlp.metrics.topic': key(topicOrNone, { default: 'otlp_metrics', doc: 'Topic for OTLP metrics, received over gRPC or with POST /v1/metrics. Otherwise works like the topic for ' +
+      'logs.' }),
+  'otlp.traces.topic': key(topicOrNone, { default: 'otlp_spans', doc: 'Topic for OTLP traces, received over gRPC or with POST /v1/traces. Otherwise works like the topic for logs.' }),
   'otlp.encoding': key(enumeration(OTLP_ENCODINGS), {
     default: 'otlp_proto',
-    doc: 'How the records of these topics are encoded: as by the Kafka exporter of the OpenTelemetry Collector, for its Kafka receiver. A record has the data of one request, or a part where that is too large for the topic. With otlp_json the console, SQL and `barnabas consume` can read it.',
+    doc: 'Record encoding in the OTLP topics, compatible with the OpenTelemetry Collector’s Kafka exporter and receiver. Each record holds one request, or part of one if the request is too large for the topic. The console, SQL and `barnabas consume` can read otlp_json.',
   }),
   'otlp.record.keys': key(list(enumeration(OTLP_SIGNALS), { unique: true }), {
     default: [],
-    doc: 'Whose records have keys: a record for each trace, with its id in hexadecimal, and for each resource of logs and metrics, with a hash of its attributes. As partition_traces_by_id and partition_…_by_resource_attributes of that exporter.',
+    doc: 'The signals whose records are keyed. Traces get one record per trace, keyed by the trace id in ' +
+      'hexadecimal. Logs and metrics get one record per resource, keyed by a hash of its attributes. ' +
+      'Equivalent to partition_traces_by_id and partition_…_by_resource_attributes in the Collector’s Kafka ' +
+      'exporter.',
   }),
 });
 

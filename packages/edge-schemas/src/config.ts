@@ -4,7 +4,7 @@ import type { ConfigOf } from '@barnabas/common/config';
 export const schemasConfig = defineConfig({
   'schema.registry.enable': key(boolean(), {
     default: null,
-    doc: 'Whether the gateway serves schemas at http.port by the REST interface of Confluent’s Schema Registry. Not set: where http.host is this machine alone.',
+    doc: 'Whether the gateway serves the Confluent Schema Registry REST API on http.port. If not set, it is enabled when http.host is a loopback address.',
   }),
 });
 

@@ -7,19 +7,21 @@ export const sqlConfig = defineConfig(
   {
     'sql.enable': key(boolean(), {
       default: null,
-      doc: 'Whether the gateway runs SQL: statements of its clients, and its share of the queries that are kept. Not set: where http.host is this machine alone, or postgres.listener is given.',
+      doc: 'Whether the gateway runs SQL: its clients’ statements and its share of the persistent queries. If not set, it is enabled when http.host is a loopback address or postgres.listener is set.',
     }),
     'sql.state.dir': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'Where the queries that are kept have their state, which can be rebuilt from topics. Not set: `sql` in the data directory, or a temporary directory for a gateway that has none.',
+      doc: 'Directory for the state of persistent queries, which can be rebuilt from topics. Default: `sql` in the data directory, or a temporary directory if the gateway has none.',
     }),
     'sql.query.max.bytes': key(long({ min: MiB }), {
       default: 128 * MiB,
-      doc: 'What one SELECT may hold in memory: its groups, what it sorts or joins, and the tables that it reads.',
+      doc: 'Memory limit in bytes for one SELECT, covering its groups, sorts, joins and the tables that it reads.',
     }),
     'postgres.listener': key(namedAddress({ mayBeAnyPort: true }), {
       default: null,
-      doc: 'Where the gateway serves SQL to psql and all other clients of PostgreSQL. It is written, and takes TLS and logins, as kafka.listener. Users log in by SCRAM-SHA-256 where they have such a password, and with any other over TLS alone. Not set: nowhere.',
+      doc: 'The address on which the gateway serves SQL to psql and other PostgreSQL clients. Syntax, TLS and ' +
+      'authentication work as for kafka.listener. Users with a SCRAM-SHA-256 credential authenticate with it; ' +
+      'other passwords are accepted only over TLS. If not set, the listener is disabled.',
     }),
   },
   [

@@ -43,15 +43,16 @@ const selector = custom({
 export const clientMetricsConfig = defineConfig({
   metrics: key(list(string({ pattern: /^(\*|[\w.-]{1,200})$/, allowed: 'the beginning of a metric’s name, or *' })), {
     default: [],
-    doc: 'Metrics that are wanted, by the beginnings of their names with commas between; * for all.',
+    doc: 'Comma-separated name prefixes of the metrics to collect, or * for all.',
   }),
   'interval.ms': key(integer({ min: 100, max: 3_600_000 }), {
     default: 300_000,
-    doc: 'Milliseconds between two pushes of a client.',
+    doc: 'Interval in milliseconds at which clients push metrics.',
   }),
   match: key(list(selector), {
     default: [],
-    doc: 'Which clients are meant, as client_id=PATTERN with commas between; all must match. Empty: every client.',
+    doc: 'Selects clients with comma-separated patterns such as client_id=PATTERN, all of which must match. If ' +
+      'empty, all clients are selected.',
   }),
 });
 

@@ -7,27 +7,27 @@ import type { MetadataImage } from './image.js';
 export const groupConfig = defineConfig({
   'consumer.session.timeout.ms': key(integer({ min: 1_000, max: 3_600_000 }), {
     default: null,
-    doc: 'Milliseconds after which a silent member is removed from the group. Not set: group.consumer.session.timeout.ms.',
+    doc: 'Session timeout in milliseconds for members of this group. Default: group.consumer.session.timeout.ms.',
   }),
   'consumer.heartbeat.interval.ms': key(integer({ min: 100, max: 1_200_000 }), {
     default: null,
-    doc: 'How often members are to be heard from. Not set: group.consumer.heartbeat.interval.ms, or a third of the group’s session timeout where that is less.',
+    doc: 'Heartbeat interval for members of this group. Default: group.consumer.heartbeat.interval.ms, or a third of the group’s session timeout if that is less.',
   }),
   'streams.session.timeout.ms': key(integer({ min: 1_000, max: 3_600_000 }), {
     default: null,
-    doc: 'Milliseconds after which a silent member is removed from a streams group. Not set: group.streams.session.timeout.ms.',
+    doc: 'Session timeout in milliseconds for members of this streams group. Default: group.streams.session.timeout.ms.',
   }),
   'streams.heartbeat.interval.ms': key(integer({ min: 100, max: 1_200_000 }), {
     default: null,
-    doc: 'How often members of a streams group are to be heard from. Not set: group.streams.heartbeat.interval.ms. A third of the session timeout at most.',
+    doc: 'Heartbeat interval for members of this streams group, capped at a third of the session timeout. Default: group.streams.heartbeat.interval.ms.',
   }),
   'streams.initial.rebalance.delay.ms': key(integer({ min: 0, max: 3_600_000 }), {
     default: null,
-    doc: 'How long the first member of a streams group waits for others before tasks are assigned. Not set: group.streams.initial.rebalance.delay.ms.',
+    doc: 'How long this streams group waits for more members before tasks are first assigned. Default: group.streams.initial.rebalance.delay.ms.',
   }),
   'streams.num.standby.replicas': key(integer({ min: 0, max: 100 }), {
     default: null,
-    doc: 'Copies of the state of each task that other processes of a streams group keep. Not set: group.streams.num.standby.replicas.',
+    doc: 'Number of standby replicas of each task’s state in this streams group. Default: group.streams.num.standby.replicas.',
   }),
 });
 
@@ -40,19 +40,19 @@ const NO_LIMIT = 2 ** 31 - 1;
 export const groupLimitKeys = {
   'group.consumer.min.session.timeout.ms': key(integer({ min: 1 }), {
     default: 1,
-    doc: 'The shortest consumer.session.timeout.ms that may be set for a group. No limit by default: with Kafka’s, 45000, no group could find failures sooner.',
+    doc: 'Minimum consumer.session.timeout.ms that a group may set. No limit by default, because Kafka’s default of 45000 would prevent faster failure detection.',
   }),
   'group.consumer.max.session.timeout.ms': key(integer({ min: 1 }), {
     default: NO_LIMIT,
-    doc: 'The longest consumer.session.timeout.ms that may be set for a group. No limit by default; 60000 in Kafka.',
+    doc: 'Maximum consumer.session.timeout.ms that a group may set. No limit by default; 60000 in Kafka.',
   }),
   'group.consumer.min.heartbeat.interval.ms': key(integer({ min: 1 }), {
     default: 1,
-    doc: 'The shortest consumer.heartbeat.interval.ms that may be set for a group. No limit by default; 5000 in Kafka.',
+    doc: 'Minimum consumer.heartbeat.interval.ms that a group may set. No limit by default; 5000 in Kafka.',
   }),
   'group.consumer.max.heartbeat.interval.ms': key(integer({ min: 1 }), {
     default: NO_LIMIT,
-    doc: 'The longest consumer.heartbeat.interval.ms that may be set for a group. No limit by default; 15000 in Kafka.',
+    doc: 'Maximum consumer.heartbeat.interval.ms that a group may set. No limit by default; 15000 in Kafka.',
   }),
 };
 

@@ -24,78 +24,80 @@ const prefix = string({ pattern: /^[a-zA-Z0-9._-]{0,200}$/, allowed: 'up to 200 
 export const mirrorConfig = defineConfig({
   'bootstrap.servers': key(places, {
     default: null,
-    doc: 'Gateways or brokers of the other cluster, as host:port with commas between. Every link needs it.',
+    doc: 'Comma-separated host:port addresses of the source cluster’s gateways or brokers. Required.',
   }),
   'source.type': key(enumeration(['barnabas', 'kafka']), {
     default: 'barnabas',
-    doc: 'kafka: the other cluster is one of Apache Kafka, from 2.8 on, and bootstrap.servers are its brokers.',
+    doc: 'Type of the source cluster. Use kafka for Apache Kafka 2.8 or later, with its brokers in bootstrap.servers.',
   }),
   topics: key(pattern, {
     default: '.*',
-    doc: 'Which topics of the other cluster are mirrored: a pattern of whole names. Internal topics never are.',
+    doc: 'Regular expression for the topics to mirror, matched against the whole name. Internal topics are never mirrored.',
   }),
   'topics.exclude': key(pattern, {
     default: '',
-    doc: 'Which of these are not mirrored all the same: a pattern of whole names. Mirrors that are here already stay.',
+    doc: 'Regular expression for topics to exclude, matched against the whole name. Existing mirrors are kept.',
   }),
   groups: key(pattern, {
     default: '.*',
-    doc: 'Whose committed offsets are copied: a pattern of whole group ids; empty: none.',
+    doc: 'Regular expression for the groups whose committed offsets are copied, matched against the whole id. If ' +
+      'empty, none are copied.',
   }),
   'groups.exclude': key(pattern, {
     default: '',
-    doc: 'Whose are not copied all the same: a pattern of whole group ids.',
+    doc: 'Regular expression for groups to exclude, matched against the whole id.',
   }),
   'topic.prefix': key(prefix, {
     default: '',
-    doc: 'Put before the name of each mirrored topic. Two clusters that mirror each other’s topics of the same names need one.',
+    doc: 'Prefix added to the name of each mirrored topic. Required when two clusters mirror same-named topics from each other.',
   }),
   'sync.topic.configs.enabled': key(boolean(), {
     default: true,
-    doc: 'Whether the settings of mirrored topics are copied.',
+    doc: 'Whether the configuration of mirrored topics is copied.',
   }),
   'config.properties.exclude': key(pattern, {
     default: '',
-    doc: 'Which settings are not copied, so that mirrors may have their own: a pattern of whole keys of topics, such as retention.*',
+    doc: 'Regular expression for topic configuration keys that are not copied, so that mirrors can set their own. ' +
+      'It is matched against the whole key, such as retention.*',
   }),
   'sync.topic.acls.enabled': key(boolean(), {
     default: true,
-    doc: 'Whether access rules that name a mirrored topic in full are made equal to those of its source.',
+    doc: 'Whether literal ACLs on a mirrored topic are kept in sync with those on its source.',
   }),
   'refresh.interval.ms': key(integer({ min: 100 }), {
     default: 5_000,
-    doc: 'Milliseconds between two looks at the other cluster’s topics, settings, access rules and committed offsets.',
+    doc: 'Interval in milliseconds between refreshes of the source cluster’s topics, configuration, ACLs and committed offsets.',
   }),
   'throttled.rate': key(long({ min: 1 }), {
     default: Number.MAX_SAFE_INTEGER,
-    doc: 'Bytes a second that each broker fetches over the link at most.',
+    doc: 'Maximum bytes per second that each broker fetches over the link.',
   }),
   'fetch.window.bytes': key(integer({ min: 65_536 }), {
     default: 16 * 1024 * 1024,
-    doc: 'Bytes that each broker has on their way over the link at most. A slow line with long delays needs rate times delay.',
+    doc: 'Maximum bytes that each broker has in flight over the link. A high-latency link needs at least its bandwidth-delay product.',
   }),
   route: key(enumeration(['leaders', 'bootstrap']), {
     default: 'leaders',
-    doc: 'leaders: straight to the other cluster’s brokers. bootstrap: all through bootstrap.servers, which must be gateways.',
+    doc: 'How fetches are routed. leaders: directly to the source cluster’s brokers. bootstrap: through bootstrap.servers, which must be gateways.',
   }),
   'security.protocol': key(enumeration(['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']), {
     default: 'PLAINTEXT',
-    doc: 'How the other cluster is spoken to.',
+    doc: 'Security protocol for connections to the source cluster.',
   }),
-  'ssl.truststore.location': key(text, { default: null, doc: 'PEM file of the authorities that are trusted.' }),
-  'ssl.keystore.location': key(text, { default: null, doc: 'PEM file of the certificate and key of the brokers.' }),
+  'ssl.truststore.location': key(text, { default: null, doc: 'PEM file of trusted CA certificates.' }),
+  'ssl.keystore.location': key(text, { default: null, doc: 'PEM file with the brokers’ client certificate and key.' }),
   'ssl.endpoint.identification.algorithm': key(string(), {
     default: 'https',
-    doc: 'https: the certificate must name the host. Empty: it need not.',
+    doc: 'Set to https to verify the host name in the server’s certificate, or leave empty to skip verification.',
   }),
   'sasl.mechanism': key(enumeration(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER']), {
     default: 'PLAIN',
-    doc: 'How the brokers prove who they are.',
+    doc: 'SASL mechanism that the brokers authenticate with.',
   }),
-  'sasl.username': key(text, { default: null, doc: 'The user as which the brokers log in.' }),
-  'sasl.password.location': key(text, { default: null, doc: 'File that holds the password and nothing else.' }),
+  'sasl.username': key(text, { default: null, doc: 'User name that the brokers authenticate with.' }),
+  'sasl.password.location': key(text, { default: null, doc: 'File that contains only the password.' }),
   'sasl.oauthbearer.token.endpoint.url': key(text, {
     default: null,
-    doc: 'file: URL of a token that others keep fresh.',
+    doc: 'A file: URL of a token that another process keeps refreshed.',
   }),
 });

@@ -13,19 +13,19 @@ const RATE_MAX = Number.MAX_SAFE_INTEGER;
 export const callerQuotas = {
   producer_byte_rate: key(long({ min: 1 }), {
     default: RATE_MAX,
-    doc: 'Bytes a second that the caller may write to each node.',
+    doc: 'Maximum bytes per second that the caller may produce to each node.',
   }),
   consumer_byte_rate: key(long({ min: 1 }), {
     default: RATE_MAX,
-    doc: 'Bytes a second that the caller may read from each node.',
+    doc: 'Maximum bytes per second that the caller may fetch from each node.',
   }),
   request_percentage: key(double({ min: 0.01 }), {
     default: RATE_MAX,
-    doc: 'The share of a CPU, in per cent, that each node may spend on the caller’s requests.',
+    doc: 'Maximum percentage of one CPU that each node may spend on the caller’s requests.',
   }),
   controller_mutation_rate: key(double({ min: 0.01 }), {
     default: RATE_MAX,
-    doc: 'Partitions a second that the caller may create and delete through each node.',
+    doc: 'Maximum partitions per second that the caller may create or delete through each node.',
   }),
 };
 
@@ -33,7 +33,7 @@ export const quotaConfig = defineConfig({
   ...callerQuotas,
   connection_creation_rate: key(long({ min: 1 }), {
     default: RATE_MAX,
-    doc: 'Connections a second that each node takes from the address.',
+    doc: 'Maximum new connections per second that each node accepts from the address.',
   }),
 });
 

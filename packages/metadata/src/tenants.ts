@@ -37,20 +37,20 @@ const prefix = string({
 export const tenantConfig = defineConfig({
   prefix: key(prefix, {
     default: null,
-    doc: 'How the names of the tenant’s topics, groups and transactional ids begin. Default: its name and a dot.',
+    doc: 'Prefix of the tenant’s topic names, group ids and transactional ids. Default: the tenant’s name followed by a dot.',
   }),
   users: key(users, {
     default: [],
-    doc: 'Who may do everything with names that begin so.',
+    doc: 'Principals with full access to resources that have the prefix.',
   }),
-  'max.topics': key(integer({ min: 0 }), { default: null, doc: 'Topics that the tenant may have.' }),
+  'max.topics': key(integer({ min: 0 }), { default: null, doc: 'Maximum number of topics.' }),
   'max.partitions': key(integer({ min: 0 }), {
     default: null,
-    doc: 'Partitions that its topics may have together, replicas not counted.',
+    doc: 'Maximum total number of partitions, not counting replicas.',
   }),
   'max.stored.bytes': key(long({ min: 0 }), {
     default: null,
-    doc: 'Bytes that its topics may store together, replicas not counted. Once they do, writes are refused within seconds.',
+    doc: 'Maximum total bytes stored in the tenant’s topics, not counting replicas. Writes are rejected within seconds of reaching the limit.',
   }),
   ...callerQuotas,
 });

@@ -32,66 +32,68 @@ const throttledReplicas = list(string({ pattern: /^(\*|\d+:\d+)$/, allowed: '* o
 const schemaValidation = (part: 'key' | 'value') =>
   key(enumeration(['none', 'subject', 'registered']), {
     default: 'none',
-    doc: `Refuses records whose ${part} does not begin with the id of a schema that is registered: for TOPIC-${part} (subject), or for any subject (registered).`,
+    doc: `Rejects records whose ${part} does not begin with the id of a registered schema. With subject, the ` +
+      `schema must be registered under TOPIC-${part}; with registered, under any subject.`,
   });
 
 const topicKeys = {
   'cleanup.policy': key(cleanupPolicies, {
     default: ['delete'],
-    doc: 'What happens to old records: delete drops them by retention.ms and retention.bytes, compact those whose key has a later record. Empty: all stay.',
+    doc: 'How old records are removed. delete removes them according to retention.ms and retention.bytes; compact ' +
+      'keeps only the latest record for each key. If empty, all records are kept.',
   }),
   'compression.gzip.level': key(integer({ min: -1, max: 9 }), {
     default: -1,
-    doc: 'The level at which compression.type gzip compresses; -1 is the library’s own default.',
+    doc: 'Compression level when compression.type is gzip. -1 uses the library’s default.',
   }),
   'compression.type': key(enumeration(['producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd']), {
     default: 'producer',
-    doc: 'How batches are compressed in the log: producer keeps what each producer chose.',
+    doc: 'Compression codec for batches in the log. producer keeps the codec that the producer used.',
   }),
   'compression.zstd.level': key(integer({ min: 1, max: 22 }), {
     default: 3,
-    doc: 'The level at which compression.type zstd compresses.',
+    doc: 'Compression level when compression.type is zstd.',
   }),
   'delete.retention.ms': key(long({ min: 0 }), {
     default: 24 * HOUR_MS,
-    doc: 'Milliseconds that a tombstone stays in a compacted topic once compaction has passed it: as long as a reader may take from the beginning to the end.',
+    doc: 'How long in milliseconds a tombstone is retained after it is first compacted. A consumer must read the log from start to end within this time.',
   }),
   'file.delete.delay.ms': key(long({ min: 0 }), {
     default: 60_000,
-    doc: 'Milliseconds between the deletion of a topic and that of its files.',
+    doc: 'Delay in milliseconds before the files of a deleted topic are removed.',
   }),
   'flush.messages': key(long({ min: 1 }), {
     default: 1,
-    doc: 'Records after which the log is synced to disk. 1 syncs every write before it is acknowledged.',
+    doc: 'Number of records after which the log is synced to disk. 1 syncs every write before it is acknowledged.',
   }),
   'flush.ms': key(long({ min: 0 }), {
     default: UNLIMITED,
-    doc: 'Milliseconds after which written records are synced to disk at the latest.',
+    doc: 'Maximum time in milliseconds before written records are synced to disk.',
   }),
   'follower.replication.throttled.replicas': key(throttledReplicas, {
     default: [],
-    doc: 'Replicas, as partition:broker or *, that follow no faster than follower.replication.throttled.rate while they catch up.',
+    doc: 'Replicas, as partition:broker or *, whose fetches are limited to follower.replication.throttled.rate while they catch up.',
   }),
   'key.index.enable': key(boolean(), {
     default: false,
-    doc: 'Keeps an index of keys: for appends on a condition about a key, and for reading one key without its partition.',
+    doc: 'Maintains a key index, used for conditional appends on a key and for looking up one key without scanning its partition.',
   }),
   'key.schema.validation': schemaValidation('key'),
   'leader.replication.throttled.replicas': key(throttledReplicas, {
     default: [],
-    doc: 'Replicas, as partition:broker or *, that are sent to no faster than leader.replication.throttled.rate while they catch up.',
+    doc: 'Replicas, as partition:broker or *, for which the leader limits replication to leader.replication.throttled.rate while they catch up.',
   }),
   'local.retention.bytes': key(long({ min: -2 }), {
     default: -2,
-    doc: 'Bytes that each partition keeps on the disk of its brokers, with remote.storage.enable; older records are read from the remote store. -1 is no limit, -2 as much as retention.bytes.',
+    doc: 'Bytes per partition to keep on local disk when remote.storage.enable is set. Older records are read from remote storage. -1 means no limit; -2 uses retention.bytes.',
   }),
   'local.retention.ms': key(long({ min: -2 }), {
     default: -2,
-    doc: 'Milliseconds that records stay on the disk of brokers, with remote.storage.enable. -1 is no limit, -2 as long as retention.ms.',
+    doc: 'How long in milliseconds to keep records on local disk when remote.storage.enable is set. -1 means no limit; -2 uses retention.ms.',
   }),
   'max.compaction.lag.ms': key(long({ min: 1 }), {
     default: UNLIMITED,
-    doc: 'Milliseconds after which a record of a compacted topic is compacted at the latest, whatever min.cleanable.dirty.ratio says.',
+    doc: 'Maximum time in milliseconds that a record remains uncompacted, regardless of min.cleanable.dirty.ratio.',
   }),
   'max.message.bytes': key(integer({ min: 0 }), {
     default: 1_048_588,
@@ -99,63 +101,63 @@ const topicKeys = {
   }),
   'message.timestamp.after.max.ms': key(long({ min: 0 }), {
     default: HOUR_MS,
-    doc: 'How far a record’s timestamp may lie after the broker’s clock, with message.timestamp.type CreateTime.',
+    doc: 'How far a record’s timestamp may be ahead of the broker’s clock when message.timestamp.type is CreateTime.',
   }),
   'message.timestamp.before.max.ms': key(long({ min: 0 }), {
     default: UNLIMITED,
-    doc: 'How far a record’s timestamp may lie before the broker’s clock, with message.timestamp.type CreateTime.',
+    doc: 'How far a record’s timestamp may be behind the broker’s clock when message.timestamp.type is CreateTime.',
   }),
   'message.timestamp.type': key(enumeration(['CreateTime', 'LogAppendTime']), {
     default: 'CreateTime',
-    doc: 'Whose time a record bears: the producer’s (CreateTime) or that of its arrival (LogAppendTime).',
+    doc: 'Whether a record’s timestamp is set by the producer (CreateTime) or by the broker on arrival (LogAppendTime).',
   }),
   'min.cleanable.dirty.ratio': key(double({ min: 0, max: 1 }), {
     default: 0.5,
-    doc: 'Share of a compacted log that is not compacted yet above which it is compacted, 0 to 1.',
+    doc: 'Fraction of a log, from 0 to 1, that must be uncompacted before compaction runs.',
   }),
   'min.compaction.lag.ms': key(long({ min: 0 }), {
     default: 0,
-    doc: 'Milliseconds that a record of a compacted topic stays uncompacted at least.',
+    doc: 'Minimum time in milliseconds that a record remains uncompacted.',
   }),
   'min.insync.replicas': key(integer({ min: 1 }), {
     default: 1,
-    doc: 'In-sync replicas that must exist for a write with acks=all to be accepted.',
+    doc: 'Minimum number of in-sync replicas required to accept a write with acks=all.',
   }),
   'remote.log.copy.disable': key(boolean(), {
     default: false,
-    doc: 'With remote.storage.enable: copies nothing more to the remote store. What is there can still be read, and what is on the disks of brokers stays there as long as retention.ms and retention.bytes say.',
+    doc: 'Stops copying segments to remote storage while remote.storage.enable is set. Remote data remains readable, and local data is kept according to retention.ms and retention.bytes.',
   }),
   'remote.log.delete.on.disable': key(boolean(), {
     default: false,
-    doc: 'Once remote.storage.enable is false: deletes the records that are in the remote store alone, instead of keeping them readable as long as retention.ms and retention.bytes say.',
+    doc: 'Whether setting remote.storage.enable to false deletes the records that exist only in remote storage. Otherwise they remain readable according to retention.ms and retention.bytes.',
   }),
   'remote.storage.enable': key(boolean(), {
     default: false,
-    doc: 'Copies closed segments to the store in remote.log.storage.location of the brokers. Needs cleanup.policy delete. Switched off, what is there can still be read.',
+    doc: 'Enables tiered storage: closed segments are copied to the brokers’ remote.log.storage.location. Requires cleanup.policy delete. Remote data remains readable if it is disabled later.',
   }),
   'retention.bytes': key(long({ min: -1 }), {
     default: -1,
-    doc: 'Bytes that each partition keeps before its oldest records go; -1 is no limit.',
+    doc: 'Maximum bytes that each partition retains before its oldest records are deleted. -1 means no limit.',
   }),
   'retention.ms': key(long({ min: -1 }), {
     default: WEEK_MS,
-    doc: 'Milliseconds that records are kept; -1 is no limit.',
+    doc: 'How long in milliseconds records are retained. -1 means no limit.',
   }),
   'segment.bytes': key(integer({ min: 1_048_576 }), {
     default: 1_073_741_824,
-    doc: 'Bytes after which a new segment begins. Retention drops whole segments.',
+    doc: 'Segment size in bytes. Retention deletes whole segments.',
   }),
   'segment.jitter.ms': key(long({ min: 0 }), {
     default: 0,
-    doc: 'By how much earlier than segment.ms a new segment may begin: each partition by a part of it, so that not all begin one at once.',
+    doc: 'Maximum jitter subtracted from segment.ms, so that partitions do not all roll segments at the same time.',
   }),
   'segment.ms': key(long({ min: 1 }), {
     default: WEEK_MS,
-    doc: 'Milliseconds after which a new segment begins, even if the last is not full.',
+    doc: 'Time in milliseconds after which a new segment is rolled, even if the current one is not full.',
   }),
   'unclean.leader.election.enable': key(boolean(), {
     default: false,
-    doc: 'Whether a replica out of sync may become leader when none in sync is left: available again, but records are lost.',
+    doc: 'Whether an out-of-sync replica may become leader when no in-sync replica is left. This restores availability but loses records.',
   }),
   'value.schema.validation': schemaValidation('value'),
 } as const satisfies ConfigKeys;
@@ -214,7 +216,7 @@ type TopicDefaultKeys = { readonly [K in TopicConfigKey as Synonyms[K]]: (typeof
 export const topicDefaultKeys = Object.fromEntries(
   Object.entries(topicKeys).map(([name, definition]) => [
     brokerSynonyms[name as TopicConfigKey],
-    { ...definition, doc: `For topics that do not set ${name}. ${definition.doc}`, dynamic: true },
+    { ...definition, doc: `Default for topics that do not set ${name}. ${definition.doc}`, dynamic: true },
   ]),
 ) as unknown as TopicDefaultKeys;
 
@@ -223,12 +225,12 @@ export const replicationThrottleKeys = {
   'follower.replication.throttled.rate': key(long({ min: 1 }), {
     default: UNLIMITED,
     dynamic: true,
-    doc: 'Bytes a second that this broker fetches for replicas that catch up and that follower.replication.throttled.replicas names.',
+    doc: 'Maximum bytes per second that this broker fetches for catching-up replicas listed in follower.replication.throttled.replicas.',
   }),
   'leader.replication.throttled.rate': key(long({ min: 1 }), {
     default: UNLIMITED,
     dynamic: true,
-    doc: 'Bytes a second that this broker sends to replicas that catch up and that leader.replication.throttled.replicas names.',
+    doc: 'Maximum bytes per second that this broker sends to catching-up replicas listed in leader.replication.throttled.replicas.',
   }),
 } as const satisfies ConfigKeys;
 
@@ -236,11 +238,11 @@ export const replicationThrottleKeys = {
 export const delegationTokenKeys = {
   'delegation.token.max.lifetime.ms': key(long({ min: 1 }), {
     default: WEEK_MS,
-    doc: 'How long a delegation token can be renewed.',
+    doc: 'Maximum lifetime of a delegation token, after which it cannot be renewed.',
   }),
   'delegation.token.expiry.time.ms': key(long({ min: 1 }), {
     default: 24 * HOUR_MS,
-    doc: 'How long a delegation token holds before it must be renewed.',
+    doc: 'How long a delegation token is valid before it must be renewed.',
   }),
 } as const satisfies ConfigKeys;
 
@@ -249,7 +251,7 @@ export const loggingKeys = {
   'log.level': key(enumeration(['debug', 'info', 'warn', 'error']), {
     default: null,
     dynamic: true,
-    doc: 'What this node logs, and all that is worse. Unless set, what barnabas start --log-level says. Set for all brokers, it holds for gateways as well.',
+    doc: 'Minimum log level. Default: the value of barnabas start --log-level. A value set for all brokers also applies to gateways.',
   }),
 } as const satisfies ConfigKeys;
 
@@ -261,7 +263,7 @@ export const cordonKeys = {
   'cordoned.log.dirs': key(list(string({ minLength: 1 })), {
     default: [],
     dynamic: true,
-    doc: 'Directories of log.dirs that get no new logs. With *, set while the broker runs, the broker gets no new replicas at all.',
+    doc: 'Directories in log.dirs that receive no new logs. If set to * at runtime, the broker is assigned no new replicas.',
   }),
 } as const satisfies ConfigKeys;
 

@@ -14,10 +14,10 @@ const credential = string({
 });
 
 export const userConfig = defineConfig({
-  'SCRAM-SHA-256': key(credential, { default: null, sensitive: true, doc: 'The credential for SCRAM-SHA-256.' }),
-  'SCRAM-SHA-512': key(credential, { default: null, sensitive: true, doc: 'The credential for SCRAM-SHA-512.' }),
+  'SCRAM-SHA-256': key(credential, { default: null, sensitive: true, doc: 'The SCRAM-SHA-256 credential.' }),
+  'SCRAM-SHA-512': key(credential, { default: null, sensitive: true, doc: 'The SCRAM-SHA-512 credential.' }),
   [DELEGATION_TOKEN]: key(delegationTokenType, {
     default: null,
-    doc: 'Makes a delegation token of the user ("barnabas delegation-tokens").',
+    doc: 'Creates a delegation token for the user ("barnabas delegation-tokens").',
   }),
 });

@@ -28,13 +28,13 @@ import type { TlsVersion } from '@barnabas/rpc';
 const SASL_MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER', 'GSSAPI'] as const;
 
 const pemType = (what: string) =>
-  key(enumeration(['PEM']), { default: 'PEM', doc: `The form of the ${what}. Java's own forms are not read.` });
+  key(enumeration(['PEM']), { default: 'PEM', doc: `File format of the ${what}. JKS and PKCS12 are not supported.` });
 
 export const listenerConfig = defineConfig({
   'ssl.keystore.type': pemType('keystore'),
   'ssl.keystore.location': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'A PEM file with the private key, the certificate and its chain, or a directory with tls.key and tls.crt, as Kubernetes mounts a Secret. Renewed files are taken up within 10 s; open connections go on.',
+    doc: 'A PEM file with the private key and certificate chain, or a directory with tls.key and tls.crt, such as a mounted Kubernetes Secret. Renewed files are reloaded within 10 s without closing open connections.',
   }),
   'ssl.keystore.certificate.chain': key(string({ minLength: 1 }), {
     default: null,
@@ -45,72 +45,77 @@ export const listenerConfig = defineConfig({
     sensitive: true,
     doc: 'The private key as PEM text, instead of a file.',
   }),
-  'ssl.key.password': key(password(), { default: null, sensitive: true, doc: 'Decrypts the private key.' }),
+  'ssl.key.password': key(password(), { default: null, sensitive: true, doc: 'Password of the private key.' }),
   'ssl.truststore.type': pemType('truststore'),
   'ssl.truststore.location': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'A PEM file of the authorities that sign the certificates of others. Default: the authorities that Node.js trusts.',
+    doc: 'A PEM file of trusted CA certificates. Default: the CAs that Node.js trusts.',
   }),
   'ssl.truststore.certificates': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'The authorities as PEM text, instead of a file.',
+    doc: 'Trusted CA certificates as PEM text, instead of a file.',
   }),
   'ssl.client.auth': key(enumeration(['none', 'requested', 'required']), {
     default: 'none',
-    doc: 'Whether clients show a certificate. Their principal is its subject, see ssl.principal.mapping.rules.',
+    doc: 'Whether clients must present a certificate. The principal is the certificate’s subject; see ssl.principal.mapping.rules.',
   }),
   'barnabas.ssl.login.enable': key(boolean(), {
     default: false,
-    doc: 'On SASL_SSL listeners with ssl.client.auth: whether a certificate that the listener trusts is enough. Clients that show one need not log in, and have its principal; those that log in have that of their user. Kafka asks everyone for a login there.',
+    doc: 'Whether a trusted client certificate is sufficient on a SASL_SSL listener with ssl.client.auth. Clients that present one may skip SASL and get the certificate’s principal; clients that use SASL get their user’s principal. Kafka always requires SASL on such listeners.',
   }),
   'barnabas.ssl.mode': key(enumeration(['required', 'preferred', 'allowed']), {
     default: 'required',
-    doc: 'For moving a running cluster to TLS: what an SSL or SASL_SSL listener takes, and how this node calls listeners of that name. required: TLS alone. preferred: calls by TLS, and takes plaintext too. allowed: calls in plaintext, and takes TLS too.',
+    doc: 'Migrates a running cluster to TLS by setting what an SSL or SASL_SSL listener accepts and how this node ' +
+      'connects to listeners of the same name. required: TLS only. preferred: connects with TLS and also ' +
+      'accepts plaintext. allowed: connects in plaintext and also accepts TLS.',
   }),
   'ssl.enabled.protocols': key(
     list(enumeration(['TLSv1.2', 'TLSv1.3'] satisfies [TlsVersion, TlsVersion]), { min: 1, unique: true }),
     {
       default: ['TLSv1.2', 'TLSv1.3'],
-      doc: 'The versions of TLS that are spoken.',
+      doc: 'Enabled TLS versions.',
     },
   ),
   'ssl.cipher.suites': key(list(enumeration(CIPHER_SUITES), { unique: true }), {
     default: [],
-    doc: 'The cipher suites that may be used, by their standard names. A version of TLS of which none is named is not spoken. Default: those that Node.js takes.',
+    doc: 'Enabled cipher suites, by their standard names. A TLS version with no suite in the list is disabled. Default: the Node.js defaults.',
   }),
   'ssl.endpoint.identification.algorithm': key(hostNameCheck(), {
     default: 'https',
-    doc: 'Whether this node checks that the certificate of a server has the name under which it was called; an empty text turns that off.',
+    doc: 'Whether this node verifies the host name in a server’s certificate. An empty string disables verification.',
   }),
   'ssl.principal.mapping.rules': key(string({ minLength: 1 }), {
     default: 'DEFAULT',
-    doc: 'How the subject of a client certificate becomes a principal: RULE:pattern/replacement/[LU] or DEFAULT, separated by commas; the first that matches decides.',
+    doc: 'Comma-separated rules that map the subject of a client certificate to a principal: RULE:pattern/replacement/[LU] or DEFAULT. The first matching rule applies.',
   }),
   'sasl.enabled.mechanisms': key(list(enumeration(SASL_MECHANISMS), { min: 1, unique: true }), {
     default: ['PLAIN'],
-    doc: 'How clients of SASL_PLAINTEXT and SASL_SSL listeners may prove who they are: PLAIN (authorization: Basic user:password in base64), SCRAM-SHA-256, SCRAM-SHA-512 and GSSAPI (AuthenticationService/Authenticate), or OAUTHBEARER (authorization: Bearer JWT). PLAIN takes users of the configuration and those of "barnabas users".',
+    doc: 'SASL mechanisms enabled on SASL_PLAINTEXT and SASL_SSL listeners: PLAIN (authorization: Basic user:password in base64), SCRAM-SHA-256, SCRAM-SHA-512 and GSSAPI (AuthenticationService/Authenticate), or OAUTHBEARER (authorization: Bearer JWT). PLAIN accepts users defined in the configuration and users created with "barnabas users".',
   }),
   'sasl.jaas.config': key(password(), {
     default: null,
     sensitive: true,
-    doc: 'Kafka’s JAAS line: `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="…" user_alice="…" user_node="…";`. The user_ options are users that may come in; username and password are what this node calls others with.',
+    doc: 'JAAS configuration in Kafka’s format: `org.apache.kafka.common.security.plain.PlainLoginModule required ' +
+      'username="node" password="…" user_alice="…" user_node="…";`. The user_ options define the users that ' +
+      'may authenticate; username and password are this node’s credentials for connecting to other nodes.',
   }),
   'barnabas.sasl.plain.users': key(password(), {
     default: null,
     sensitive: true,
-    doc: 'Users that may come in by PLAIN, more shortly: `alice:secret,bob:hush`.',
+    doc: 'Users that may authenticate with PLAIN, as a shorter alternative to sasl.jaas.config: ' +
+      '`alice:secret,bob:hush`.',
   }),
   'sasl.oauthbearer.jwks.endpoint.url': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'The keys (JWKS) that tokens are signed with: an https or file address, or a path.',
+    doc: 'Location of the JWKS used to verify token signatures: an https or file URL, or a path.',
   }),
   'sasl.oauthbearer.expected.audience': key(list(string({ minLength: 1 })), {
     default: [],
-    doc: 'A token must be meant for one of these (aud). Not set: for anyone.',
+    doc: 'Accepted token audiences (the aud claim). If not set, any audience is accepted.',
   }),
   'sasl.oauthbearer.expected.issuer': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'By whom a token must be issued (iss).',
+    doc: 'Required token issuer (the iss claim).',
   }),
   'sasl.oauthbearer.scope.claim.name': key(string({ minLength: 1 }), {
     default: 'scope',
@@ -122,11 +127,11 @@ export const listenerConfig = defineConfig({
   }),
   'sasl.oauthbearer.clock.skew.seconds': key(integer({ min: 0 }), {
     default: 30,
-    doc: 'By how much the clocks of this node and of who issues tokens may differ.',
+    doc: 'Allowed clock skew in seconds between this node and the token issuer.',
   }),
   'sasl.oauthbearer.jwks.endpoint.refresh.ms': key(long({ min: 1000 }), {
     default: 3_600_000,
-    doc: 'How often the keys are read again; an unknown one is looked for at once.',
+    doc: 'Interval between JWKS refreshes. An unknown key triggers an immediate refresh.',
   }),
   'barnabas.sasl.oauthbearer.required.scopes': key(list(string({ minLength: 1 })), {
     default: [],
@@ -134,31 +139,36 @@ export const listenerConfig = defineConfig({
   }),
   'sasl.kerberos.service.name': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'The principal that all nodes share, without its realm: barnabas/castle.example.org. GSSAPI over gRPC needs the npm package kerberos. Clients of Apache Kafka set the part before the slash, which is enough for a listener of their own, and the keytab has a key for each name by which they reach a gateway: barnabas/gateway-1.example.org.',
+    doc: 'The Kerberos principal shared by all nodes, without its realm: barnabas/castle.example.org. GSSAPI over ' +
+      'gRPC requires the npm package kerberos. Kafka clients configure only the part before the slash, which ' +
+      'is also sufficient for a listener dedicated to them. The keytab then needs a key for each host name ' +
+      'they use to reach a gateway: barnabas/gateway-1.example.org.',
   }),
   'barnabas.sasl.kerberos.keytab.location': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'The file with the key of that principal, the same on all nodes.',
+    doc: 'The keytab file for the principal in sasl.kerberos.service.name. It must be the same on all nodes.',
   }),
   'sasl.kerberos.principal.to.local.rules': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'How a Kerberos principal becomes a user: RULE:[n:format](pattern)s/from/to/ or DEFAULT, which takes its first part, separated by commas; the first that matches decides. Not set: the principal without the realm of the keytab, so that ann/admin is not ann.',
+    doc: 'Comma-separated rules that map a Kerberos principal to a user: RULE:[n:format](pattern)s/from/to/ or ' +
+      'DEFAULT, which takes the first component. The first matching rule applies. If not set, the user is the ' +
+      'principal without the keytab’s realm, so ann/admin and ann are different users.',
   }),
   'connections.max.reauth.ms': key(long({ min: 0 }), {
     default: 0,
-    doc: 'For clients of Apache Kafka: how long a login holds. They log in again over the same connection; those that cannot are disconnected. 0: as long as the credentials.',
+    doc: 'Maximum lifetime of a Kafka client’s SASL session. Clients re-authenticate on the same connection; those that cannot are disconnected. With 0, a session lasts until its credentials expire.',
   }),
   'connections.max.idle.ms': key(long({ min: 1000 }), {
     default: 600_000,
-    doc: 'A connection without calls ends after this long.',
+    doc: 'Idle connections are closed after this many milliseconds.',
   }),
   'barnabas.connections.max.age.ms': key(long({ min: 1000 }), {
     default: null,
-    doc: 'Connections end after this long, and 10 % more or less, so that a balancer spreads clients over all nodes, new ones too. Calls are not lost by it. Not set: 3,600,000 on gateways, no limit elsewhere.',
+    doc: 'Maximum connection age, with 10% jitter, so that a load balancer can spread clients over all nodes, including new ones. No calls are lost. If not set, it is 3,600,000 on gateways and unlimited elsewhere.',
   }),
   'barnabas.connections.max.age.grace.ms': key(long({ min: 0 }), {
     default: 600_000,
-    doc: 'How long streams may go on over a connection that has reached its greatest age. Clients open them again elsewhere.',
+    doc: 'How long streams may continue on a connection that has reached its maximum age. Clients then reopen them on another connection.',
   }),
 });
 
@@ -203,106 +213,117 @@ function brokerCount() {
 export const nodeConfig = defineConfig({
   'barnabas.brokers.per.machine': key(brokerCount(), {
     default: 1,
-    doc: 'How many brokers the node runs, each in a process of its own, since one uses about one processor; auto: as many as there are processors (docs/operations.md#run-multiple-brokers-per-machine).',
+    doc: 'Number of brokers that the node runs. Each has its own process, because a broker uses about one CPU core. auto starts one per core (docs/operations.md#run-multiple-brokers-per-machine).',
   }),
   'listener.security.protocol.map': key(protocolMap(), {
     default: new Map(),
-    doc: 'What each listener speaks: NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener named after a protocol speaks it; any other that is not here speaks PLAINTEXT.',
+    doc: 'Maps listener names to security protocols, as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or ' +
+      'SASL_SSL. A listener named after a protocol uses that protocol; any other unmapped listener uses ' +
+      'PLAINTEXT.',
   }),
   'inter.broker.listener.name': key(listenerName(), {
     default: null,
-    doc: 'The listener by which nodes reach this broker. It alone carries replication, where the broker has others. One that is named here, or called INTERNAL, is then for nodes alone: without access rules and quotas. Default: INTERNAL if there is one, or else the first.',
+    doc: 'The listener that other nodes use to reach this broker. If the broker has several listeners, only this one carries replication, and if it is named here or called INTERNAL it is reserved for nodes, with no ACLs or quotas. Default: INTERNAL if it exists, otherwise the first listener.',
   }),
   'controller.listener.names': key(list(listenerName(), { unique: true }), {
     default: [],
-    doc: 'Listeners of controllers: others use the first one’s protocol to call controllers. Those of them that stand in listeners belong to the controller of the node.',
+    doc: 'Names of the controller listeners. Other nodes connect to controllers with the protocol of the first one. Entries of listeners with these names belong to the node’s controller.',
   }),
   'barnabas.node.principals': key(list(string({ minLength: 1 }), { unique: true }), {
     default: [],
-    doc: 'Principals of the nodes, such as User:CN=node. Where set, no one else is let in at listeners for nodes alone, those of controllers included. Not set: everyone whom those listeners authenticate.',
+    doc: 'Principals of the cluster’s nodes, such as User:CN=node. If set, only they may use node-only listeners, including controller listeners. If not set, any principal that those listeners authenticate is accepted.',
   }),
   'barnabas.forwarding.principals': key(list(string({ minLength: 1 }), { unique: true }), {
     default: [],
-    doc: 'Principals that may make calls for others, such as User:gateway: those of gateways and brokers, on listeners that authenticate. Not set: everyone who is let in at a listener that only nodes use, and barnabas.node.principals elsewhere.',
+    doc: 'Principals that may forward calls on behalf of others, such as User:gateway. List the gateways and ' +
+      'brokers that use authenticated listeners. If not set, every caller admitted on a node-only listener may ' +
+      'forward, and barnabas.node.principals applies on other listeners.',
   }),
   'authorizer.class.name': key(
     enumeration(['StandardAuthorizer', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer']),
     {
       default: null,
-      doc: 'With StandardAuthorizer, access rules ("barnabas acls") decide what callers may do, on every listener but those for nodes alone. Not set: everyone may do everything.',
+      doc: 'Set to StandardAuthorizer to enforce ACLs ("barnabas acls") on all listeners except node-only listeners. If not set, all operations are allowed.',
     },
   ),
   'super.users': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'Principals that may do anything, separated by semicolons: `User:admin;User:gateway`. Brokers and gateways are among them where they call over a listener for clients.',
+    doc: 'Principals that bypass ACLs, separated by semicolons: `User:admin;User:gateway`. Include brokers and gateways if they connect through a client listener.',
   }),
   'allow.everyone.if.no.acl.found': key(boolean(), {
     default: false,
-    doc: 'Whether a resource without access rules is open to everyone.',
+    doc: 'Whether everyone may access a resource that has no ACLs.',
   }),
   'barnabas.authorizer.report.only': key(boolean(), {
     default: false,
-    doc: 'Writes down what access rules would deny, and refuses nothing: for trying rules out.',
+    doc: 'Logs the operations that ACLs would deny, but allows them. Use it to test ACLs before enforcing them.',
   }),
   'encryption.keys.location': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'A file with keys that encrypt what this node stores (docs/security.md#encryption-at-rest): NAME=KEY lines, each KEY 32 bytes in base64. The first encrypts what is new. Not set: nothing is encrypted.',
+    doc: 'File with the keys that encrypt this node’s data at rest (docs/security.md#encryption-at-rest). Each ' +
+      'line is NAME=KEY, where KEY is 32 bytes in base64. New data is encrypted with the first key. If not ' +
+      'set, data is not encrypted.',
   }),
   'http.host': key(string({ minLength: 1 }), {
     default: '127.0.0.1',
-    doc: 'The interface for HTTP: /metrics, /healthz and /readyz.',
+    doc: 'The interface on which HTTP is served: /metrics, /healthz and /readyz.',
   }),
   'broker.http.port': key(port(), {
     default: 7780,
-    doc: 'The port for HTTP of a process with a broker and no gateway.',
+    doc: 'HTTP port of a process that runs a broker but no gateway.',
   }),
   'controller.http.port': key(port(), {
     default: 7880,
-    doc: 'The port for HTTP of a process with nothing but a controller.',
+    doc: 'HTTP port of a process that runs only a controller.',
   }),
   'http.ssl.enable': key(boolean(), {
     default: false,
-    doc: 'Serves HTTP by TLS: the console, records, schemas, metrics, probes. Requests without it are refused, unless barnabas.ssl.mode is preferred or allowed. Certificates and versions are those of ssl.*, or of listener.name.http.ssl.* for this port. Callers log in as without it; with ssl.client.auth also by a certificate alone, unless the gateway’s listener with SASL requires both. Where it is required, only probes come without one.',
+    doc: 'Enables TLS on the HTTP port: console, records, schemas, metrics and probes. Plaintext requests are ' +
+      'rejected unless barnabas.ssl.mode is preferred or allowed. Certificates and TLS versions come from ' +
+      'ssl.*, or from listener.name.http.ssl.* for this port only. Callers authenticate as they do without ' +
+      'TLS. With ssl.client.auth a certificate alone is also accepted, unless the gateway’s SASL listener ' +
+      'requires both. If certificates are required, only probes are exempt.',
   }),
   'barnabas.tracing.endpoint': key(string(), {
     default: '',
-    doc: 'Where spans of produce requests go: a collector that takes OTLP over HTTP, `http://127.0.0.1:4318`. Empty: nothing is traced.',
+    doc: 'URL of the OTLP/HTTP collector that receives the spans of produce requests, such as `http://127.0.0.1:4318`. If empty, tracing is disabled.',
   }),
   'barnabas.tracing.sample.ratio': key(double({ min: 0, max: 1 }), {
     default: 1,
-    doc: 'Of requests that come without a trace context, the share that is traced. Others are where their caller traces them.',
+    doc: 'Fraction of requests without a trace context that are traced. Requests with a trace context follow the caller’s sampling decision.',
   }),
   'quota.window.num': key(integer({ min: 1 }), {
     default: 11,
-    doc: 'Over so many windows a quota of a caller must hold on average. A caller that was idle may take as much at once.',
+    doc: 'Number of windows over which a caller’s usage is averaged for quotas. An idle caller may burst by the same amount.',
   }),
   'quota.window.size.seconds': key(integer({ min: 1 }), {
     default: 1,
-    doc: 'How long a window of quotas is.',
+    doc: 'Length of each quota window in seconds.',
   }),
   'controller.quota.window.num': key(integer({ min: 1 }), {
     default: 11,
-    doc: 'The same as quota.window.num for controller_mutation_rate.',
+    doc: 'Like quota.window.num, but for controller_mutation_rate.',
   }),
   'controller.quota.window.size.seconds': key(integer({ min: 1 }), {
     default: 1,
-    doc: 'The same as quota.window.size.seconds for controller_mutation_rate.',
+    doc: 'Like quota.window.size.seconds, but for controller_mutation_rate.',
   }),
   'max.connections': key(integer({ min: 1 }), {
     default: 10_000,
-    doc: 'Connections at once on each listener; further ones are closed as they come.',
+    doc: 'Maximum number of connections on each listener. Additional connections are closed immediately.',
   }),
   'max.connections.per.ip': key(integer({ min: 0 }), {
     default: 2 ** 31 - 1,
-    doc: 'Connections at once from one address, over all listeners that clients use; further ones are closed as they come.',
+    doc: 'Maximum number of connections from one IP address, across all client listeners. Additional connections are closed immediately.',
   }),
   'max.connections.per.ip.overrides': key(connectionCounts(), {
     default: new Map(),
-    doc: 'Other limits for some addresses: 10.0.0.1:100,10.0.0.2:0.',
+    doc: 'Per-address overrides of max.connections.per.ip: 10.0.0.1:100,10.0.0.2:0.',
   }),
   'max.connection.creation.rate': key(integer({ min: 1 }), {
     default: 2 ** 31 - 1,
-    doc: 'New connections a second, over all addresses and listeners that clients use; further ones wait. "barnabas configs alter --ip" sets a rate for addresses.',
+    doc: 'Maximum number of new connections per second, across all addresses and client listeners. Additional ' +
+      'connections wait. Use "barnabas configs alter --ip" to set a rate per address.',
   }),
 });
 

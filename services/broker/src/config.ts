@@ -63,38 +63,38 @@ export const brokerConfig = defineConfig(
     'node.id': key(integer({ min: 0 }), { required: true, doc: 'The id of this broker, unique among brokers.' }),
     'broker.rack': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The rack or zone in which this broker stands.',
+      doc: 'The rack or zone of this broker.',
     }),
     'barnabas.machine': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The machine on which this broker runs: replicas of a partition go to different machines, as far as there are enough. Default: the host name. In containers name the machine beneath them, if several may run on it.',
+      doc: 'The machine that this broker runs on. Replicas of a partition are placed on different machines when possible. Default: the host name. If several containers may share a host, set it to the name of that host.',
     }),
-    'log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of partition logs.' }),
+    'log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory for partition logs.' }),
     'log.dirs': key(list(string({ minLength: 1 }), { min: 1, unique: true }), {
       default: null,
-      doc: 'Directories of partition logs, on a disk each, instead of log.dir (docs/operations.md#multiple-disks-jbod).',
+      doc: 'Directories for partition logs, one per disk. Overrides log.dir (docs/operations.md#multiple-disks-jbod).',
     }),
     listeners: key(listeners(), {
       default: [{ name: 'CLIENT', host: '', port: 7700 }],
-      doc: 'Where the broker listens.',
+      doc: 'The addresses that the broker listens on.',
     }),
     'advertised.listeners': key(advertisedListeners(), {
       default: null,
-      doc: 'Where others are told to reach the broker; what it is bound to unless set.',
+      doc: 'The addresses that the broker advertises to clients and other nodes. Default: the bound addresses.',
     }),
     'controller.quorum.voters': key(quorumVoters(), {
       default: null,
-      doc: 'The controllers that vote, where the configuration says so. Who else votes by now they tell themselves.',
+      doc: 'A static list of voting controllers. Later membership changes are discovered from them.',
     }),
     'controller.quorum.bootstrap.servers': key(addresses(), {
       default: null,
-      doc: 'Controllers to ask for the others, where the quorum says who votes (KIP-853). This or controller.quorum.voters must be given.',
+      doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
     }),
 
     // Life with the controller.
     'broker.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 2000,
-      doc: 'How often the broker tells the controller that it is alive.',
+      doc: 'Interval between the broker’s heartbeats to the controller.',
     }),
     'initial.broker.registration.timeout.ms': key(integer({ min: 1 }), {
       default: 60_000,
@@ -102,91 +102,92 @@ export const brokerConfig = defineConfig(
     }),
     'controlled.shutdown.enable': key(boolean(), {
       default: true,
-      doc: 'Whether a stopping broker asks the controller to move its leaderships away first.',
+      doc: 'Whether the broker asks the controller to move its leaderships before it shuts down.',
     }),
     'barnabas.ready.timeout.ms': key(integer({ min: 0 }), {
       default: 10 * MINUTE_MS,
-      doc: 'How long a started broker reports NOT_SERVING at most while its replicas are not in sync.',
+      doc: 'Maximum time after startup that the broker reports NOT_SERVING while its replicas catch up.',
     }),
     'request.timeout.ms': key(integer({ min: 1 }), {
       default: 30_000,
-      doc: 'How long the broker waits for an answer of the controller before it asks again.',
+      doc: 'How long the broker waits for a response from the controller before it retries.',
     }),
     ...delegationTokenKeys,
 
     // What one request or client may cost.
     'socket.request.max.bytes': key(integer({ min: 1 }), {
       default: 100 * MiB,
-      doc: 'The most bytes of batches and records in one produce request.',
+      doc: 'Maximum bytes of batches and records in one produce request.',
     }),
     'queued.max.request.bytes': key(long({ min: 1 }), {
       default: 64 * MiB,
-      doc: 'Bytes that may wait for the disk, over all clients. A client may have twice as many as are left free; beyond that the broker stops reading its produce streams.',
+      doc: 'Limit on bytes from all clients waiting to be written to disk. One client may hold twice the remaining capacity; beyond that, the broker pauses its produce streams.',
     }),
     'barnabas.queued.max.stream.bytes': key(long({ min: 1 }), {
       default: 16 * MiB,
-      doc: 'Bytes of one produce stream that may wait for the disk; beyond it the broker stops reading that stream.',
+      doc: 'Maximum bytes from one produce stream waiting to be written to disk. Beyond that, the broker pauses the stream.',
     }),
     'fetch.max.bytes': key(integer({ min: KiB }), {
       default: 8 * MiB,
-      doc: 'The most bytes of batches in one message of a fetch stream, whatever the client asks for.',
+      doc: 'Maximum bytes of batches in one fetch stream message, regardless of what the client requests.',
     }),
 
     'barnabas.fetch.stream.buffer.bytes': key(integer({ min: 65_536 }), {
       default: 4 * MiB,
-      doc: 'What the broker holds for one Subscribe stream whose client does not read; each leader may add one message.',
+      doc: 'Bytes that the broker buffers for one Subscribe stream whose client is not reading. Each leader may add one more message.',
     }),
 
     // Replication.
     'replica.lag.time.max.ms': key(integer({ min: 1 }), {
       default: 30_000,
-      doc: 'How long a follower may be without something that its leader has before it leaves the in-sync set.',
+      doc: 'How long a follower may lag behind its leader before it is removed from the ISR.',
     }),
     'replica.fetch.max.bytes': key(integer({ min: KiB }), {
       default: MiB,
-      doc: 'The most bytes of one partition in one message to a follower, but always at least one batch.',
+      doc: 'Maximum bytes per partition in one message to a follower. At least one batch is always sent.',
     }),
     'replica.fetch.response.max.bytes': key(integer({ min: KiB }), {
       default: 10 * MiB,
-      doc: 'Bytes of batches that a broker holds of one leader before they are on its disk, and as many again of partitions in sync while others take all of these.',
+      doc: 'Maximum bytes of batches fetched from one leader and not yet written to disk. In-sync partitions get the same amount again when other partitions use it all.',
     }),
     'replica.socket.timeout.ms': key(integer({ min: 10 }), {
       default: 10_000,
-      doc: 'How long nothing may be heard on a replication stream before it is given up. Kafka’s default is 30,000: a silent stream should be replaced before replica.lag.time.max.ms takes its followers out of in-sync sets.',
+      doc: 'How long a replication stream may be silent before it is closed. Kafka’s default is 30,000; here a silent stream should be replaced before replica.lag.time.max.ms removes its followers from the ISR.',
     }),
 
     'replica.selector.class': key(
       enumeration(['RackAwareReplicaSelector', 'org.apache.kafka.common.replica.RackAwareReplicaSelector']),
       {
         default: null,
-        doc: 'Whom readers that give a rack (client.rack) read from: with RackAwareReplicaSelector a replica in their rack, else the leader.',
+        doc: 'Selects the replica for consumers that set client.rack. With RackAwareReplicaSelector they read from a ' +
+      'replica in their rack; otherwise they read from the leader.',
       },
     ),
 
     // Logs.
     'log.retention.minutes': key(integer({ min: 1 }), {
       default: null,
-      doc: 'log.retention.ms in minutes; used where that is not set.',
+      doc: 'Retention time in minutes. Used if log.retention.ms is not set.',
     }),
     'log.retention.hours': key(integer({ min: 1 }), {
       default: null,
-      doc: 'log.retention.ms in hours; used where neither that nor log.retention.minutes is set.',
+      doc: 'Retention time in hours. Used if neither log.retention.ms nor log.retention.minutes is set.',
     }),
     'log.roll.hours': key(integer({ min: 1 }), {
       default: null,
-      doc: 'log.roll.ms in hours; used where that is not set.',
+      doc: 'Maximum segment age in hours. Used if log.roll.ms is not set.',
     }),
     'log.roll.jitter.hours': key(integer({ min: 0 }), {
       default: null,
-      doc: 'log.roll.jitter.ms in hours; used where that is not set.',
+      doc: 'Segment roll jitter in hours. Used if log.roll.jitter.ms is not set.',
     }),
     'log.retention.check.interval.ms': key(long({ min: 1 }), {
       default: 300_000,
-      doc: 'How often logs are looked through for what retention drops.',
+      doc: 'How often logs are checked for segments that have exceeded retention.',
     }),
     'remote.log.storage.location': key(string(), {
       default: null,
-      doc: 'Where segments of topics with remote.storage.enable go: s3://bucket/prefix, or a folder that all brokers share. Credentials come from the AWS SDK’s default chain: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or an IAM role.',
+      doc: 'Remote storage for topics with remote.storage.enable: s3://bucket/prefix, or a directory shared by all brokers. Credentials come from the AWS SDK’s default chain: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or an IAM role.',
     }),
     'remote.log.storage.endpoint': key(string({ pattern: /^https?:\/\/.+/, allowed: 'an http or https address' }), {
       default: null,
@@ -203,27 +204,27 @@ export const brokerConfig = defineConfig(
     }),
     'remote.log.manager.task.interval.ms': key(long({ min: 1 }), {
       default: 30_000,
-      doc: 'How often closed segments are copied to the remote store, and local.retention.ms and local.retention.bytes applied.',
+      doc: 'How often closed segments are copied to remote storage and local.retention.ms and local.retention.bytes are applied.',
     }),
     'remote.log.manager.copy.max.bytes.per.second': key(long({ min: 1 }), {
       default: Number.MAX_SAFE_INTEGER,
-      doc: 'How fast this broker copies to the remote store at most.',
+      doc: 'Maximum rate in bytes per second at which this broker copies to remote storage.',
     }),
     'log.cleaner.enable': key(boolean(), {
       default: true,
-      doc: 'Whether logs of topics with cleanup.policy compact are compacted.',
+      doc: 'Enables log compaction for topics whose cleanup.policy includes compact.',
     }),
     'log.cleaner.backoff.ms': key(long({ min: 1 }), {
       default: 15_000,
-      doc: 'How often logs are looked through for what is to be compacted.',
+      doc: 'How often the log cleaner checks for logs to compact.',
     }),
     'log.cleaner.dedupe.buffer.size': key(long({ min: MiB }), {
       default: 128 * MiB,
-      doc: 'The most memory for the keys of one pass, at 24 bytes each; a log with more keys takes several passes.',
+      doc: 'Maximum memory for the keys of one compaction pass, at 24 bytes per key. A log with more keys takes several passes.',
     }),
     'log.cleaner.io.max.bytes.per.second': key(long({ min: 1 }), {
       default: Number.MAX_SAFE_INTEGER,
-      doc: 'The most bytes that compaction reads and writes in a second, over all logs.',
+      doc: 'Maximum bytes per second that compaction reads and writes, across all logs.',
     }),
     'replica.high.watermark.checkpoint.interval.ms': key(long({ min: 1 }), {
       default: 5000,
@@ -231,193 +232,197 @@ export const brokerConfig = defineConfig(
     }),
     'producer.id.expiration.ms': key(integer({ min: 1 }), {
       default: 86_400_000,
-      doc: 'How long a partition remembers an idempotent producer that has stopped writing.',
+      doc: 'How long a partition keeps the state of an idempotent producer that has stopped writing.',
     }),
     // Groups.
     'offsets.topic.num.partitions': key(integer({ min: 1, max: 10_000 }), {
       default: 50,
-      doc: 'Partitions of __consumer_offsets when it is made. They never change: a group is found by their number.',
+      doc: 'Number of partitions that __consumer_offsets is created with. It cannot change later, because it ' +
+      'determines each group’s coordinator.',
     }),
     'offsets.topic.replication.factor': key(integer({ min: 1 }), {
       default: 3,
-      doc: 'Replicas of __consumer_offsets when it is made; as many as there are brokers that serve, where those are fewer, but not fewer than default.replication.factor of the controllers.',
+      doc: 'Replication factor that __consumer_offsets is created with. It is reduced to the number of available brokers if necessary, but not below the controllers’ default.replication.factor.',
     }),
     'offsets.topic.segment.bytes': key(integer({ min: MiB }), {
       default: 100 * MiB,
-      doc: 'segment.bytes of __consumer_offsets when it is made. Only full segments are compacted, and a coordinator reads all of them when it takes over.',
+      doc: 'The segment.bytes that __consumer_offsets is created with. Only full segments are compacted, and a new coordinator reads all segments when it takes over.',
     }),
     'offsets.commit.timeout.ms': key(integer({ min: 1 }), {
       default: 5000,
-      doc: 'How long a group coordinator waits until what it has decided is on the disks of all in-sync replicas.',
+      doc: 'How long a group coordinator waits for its writes to reach the disks of all in-sync replicas.',
     }),
     'offset.metadata.max.bytes': key(integer({ min: 0 }), {
       default: 4096,
-      doc: 'The most bytes that a consumer may attach to a committed offset.',
+      doc: 'Maximum size in bytes of the metadata attached to a committed offset.',
     }),
     'offsets.retention.minutes': key(integer({ min: 1 }), {
       default: 10_080,
-      doc: 'How long offsets are kept that no member of their group subscribes to, and groups without members.',
+      doc: 'How long to retain empty groups, and committed offsets of topics that no group member subscribes to.',
     }),
     'offsets.retention.check.interval.ms': key(long({ min: 1 }), {
       default: 600_000,
-      doc: 'How often group coordinators look for offsets that have expired.',
+      doc: 'How often group coordinators check for expired offsets.',
     }),
     'group.consumer.session.timeout.ms': key(integer({ min: 10 }), {
       default: 45_000,
-      doc: 'How long a member of a group may be silent before it is removed.',
+      doc: 'How long the coordinator waits for a heartbeat before it removes a member from a consumer group.',
     }),
     'group.consumer.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 5000,
-      doc: 'How often members are to be heard from, and how long a heartbeat may wait for something to tell its member.',
+      doc: 'Heartbeat interval for consumer group members. Also the maximum time that the coordinator holds a ' +
+      'heartbeat while it waits for an update to return.',
     }),
     ...groupLimitKeys,
     'group.consumer.max.size': key(integer({ min: 1 }), {
       default: 2_147_483_647,
-      doc: 'Members that one group may have.',
+      doc: 'Maximum number of members in a consumer group.',
     }),
     'group.consumer.assignors': key(list(assignorName, { min: 1, unique: true }), {
       default: ['uniform', 'range'],
-      doc: 'Assignors that members may ask for; the first is used where they ask for none. One of your own is a module that exports `assignor` (docs/operations.md).',
+      doc: 'Server-side assignors that members may request. The first is the default. A custom assignor is a module that exports `assignor` (docs/operations.md).',
     }),
     'group.initial.rebalance.delay.ms': key(integer({ min: 0 }), {
       default: 3000,
-      doc: 'Where members assign the work themselves, as those of Kafka Streams do: how long the first member of a group waits for others.',
+      doc: 'How long the first rebalance of a group waits for more members. Applies to groups with client-side assignment, such as those of Kafka Streams.',
     }),
     'group.min.session.timeout.ms': key(integer({ min: 1 }), {
       default: 6000,
-      doc: 'The shortest session timeout that a member may ask for where members assign.',
+      doc: 'Minimum session timeout that a member may request in a group with client-side assignment.',
     }),
     'group.max.session.timeout.ms': key(integer({ min: 1 }), {
       default: 1_800_000,
-      doc: 'The longest session timeout that a member may ask for where members assign.',
+      doc: 'Maximum session timeout that a member may request in a group with client-side assignment.',
     }),
 
     // Transactions.
     'transaction.state.log.num.partitions': key(integer({ min: 1, max: 10_000 }), {
       default: 50,
-      doc: 'Partitions of __transaction_state when it is made. They never change: a transactional id is found by their number.',
+      doc: 'Number of partitions that __transaction_state is created with. It cannot change later, because it ' +
+      'determines each transactional id’s coordinator.',
     }),
     'transaction.state.log.replication.factor': key(integer({ min: 1 }), {
       default: 3,
-      doc: 'Replicas of __transaction_state when it is made; as many as there are brokers that serve, where those are fewer, but not fewer than default.replication.factor of the controllers.',
+      doc: 'Replication factor that __transaction_state is created with. It is reduced to the number of available brokers if necessary, but not below the controllers’ default.replication.factor.',
     }),
     'transaction.state.log.segment.bytes': key(integer({ min: MiB }), {
       default: 100 * MiB,
-      doc: 'segment.bytes of __transaction_state when it is made. Only full segments are compacted, and a coordinator reads all of them when it takes over.',
+      doc: 'The segment.bytes that __transaction_state is created with. Only full segments are compacted, and a new coordinator reads all segments when it takes over.',
     }),
     'transaction.state.log.min.isr': key(integer({ min: 1 }), {
       default: 2,
-      doc: 'min.insync.replicas of __transaction_state when it is made. Less where it has fewer replicas, so that one broker may be down.',
+      doc: 'The min.insync.replicas that __transaction_state is created with. It is reduced if the topic has fewer replicas, so that one broker may be down.',
     }),
     'transaction.max.timeout.ms': key(integer({ min: 1 }), {
       default: 900_000,
-      doc: 'The longest time that a producer may ask for before its open transaction is aborted.',
+      doc: 'Maximum transaction timeout that a producer may request.',
     }),
     'transaction.two.phase.commit.enable': key(boolean(), {
       default: false,
-      doc: 'Whether producers may prepare transactions (KIP-939). A prepared transaction has no time-out: until it is ended, readers of committed records wait at its first one.',
+      doc: 'Whether producers may prepare transactions for two-phase commit (KIP-939). A prepared transaction has no timeout, and read_committed consumers wait at its first record until it completes.',
     }),
     'transactional.id.expiration.ms': key(integer({ min: 1 }), {
       default: 604_800_000,
-      doc: 'How long a transactional id is remembered that begins no transaction.',
+      doc: 'How long the coordinator keeps a transactional id that starts no transaction.',
     }),
 
     // Streams groups.
     'group.streams.session.timeout.ms': key(integer({ min: 1_000 }), {
       default: 45_000,
-      doc: 'How long a member of a streams group may be silent before it is removed. Kafka Streams takes it from here, not from its own session.timeout.ms.',
+      doc: 'How long the coordinator waits for a heartbeat before it removes a member from a streams group. Kafka Streams uses this value instead of its own session.timeout.ms.',
     }),
     'group.streams.heartbeat.interval.ms': key(integer({ min: 100 }), {
       default: 5000,
-      doc: 'How often members of streams groups are to be heard from; a third of their session timeout at most.',
+      doc: 'Heartbeat interval for streams group members, capped at a third of their session timeout.',
     }),
     'group.streams.max.size': key(integer({ min: 1 }), {
       default: 2_147_483_647,
-      doc: 'Members that one streams group may have: threads of Kafka Streams.',
+      doc: 'Maximum number of members (Kafka Streams threads) in a streams group.',
     }),
     'group.streams.initial.rebalance.delay.ms': key(integer({ min: 0 }), {
       default: 3000,
-      doc: 'How long the first member of a streams group waits for others before tasks are assigned.',
+      doc: 'How long a new streams group waits for more members before tasks are assigned.',
     }),
     'group.streams.num.standby.replicas': key(integer({ min: 0, max: 100 }), {
       default: 0,
-      doc: 'Copies of the state of each task that other processes of a streams group keep, to take over at once.',
+      doc: 'Number of standby replicas of each task’s state that other processes in a streams group keep for fast failover.',
     }),
     'group.streams.task.offset.interval.ms': key(integer({ min: 1 }), {
       default: 60_000,
-      doc: 'How often members of streams groups tell how much of the state of their tasks they have.',
+      doc: 'How often streams group members report the offsets of their task state.',
     }),
     'group.streams.acceptable.recovery.lag': key(integer({ min: 0 }), {
       default: 10_000,
-      doc: 'With no more than so many records of state to fetch a member of a streams group counts as able to take a task over.',
+      doc: 'Maximum number of state records that a streams group member may lag behind and still be eligible to take over a task.',
     }),
 
     // Share groups.
     'share.coordinator.state.topic.num.partitions': key(integer({ min: 1, max: 10_000 }), {
       default: 50,
-      doc: 'Partitions of __share_group_state when it is made. They never change: a share group is found by their number.',
+      doc: 'Number of partitions that __share_group_state is created with. It cannot change later, because it ' +
+      'determines each share group’s coordinator.',
     }),
     'share.coordinator.state.topic.replication.factor': key(integer({ min: 1 }), {
       default: 3,
-      doc: 'Replicas of __share_group_state when it is made; as many as there are brokers that serve, where those are fewer.',
+      doc: 'Replication factor that __share_group_state is created with. It is reduced to the number of available brokers if necessary.',
     }),
     'share.coordinator.state.topic.min.isr': key(integer({ min: 1 }), {
       default: 2,
-      doc: 'min.insync.replicas of __share_group_state when it is made. Less where it has fewer replicas, so that one broker may be down.',
+      doc: 'The min.insync.replicas that __share_group_state is created with. It is reduced if the topic has fewer replicas, so that one broker may be down.',
     }),
     'share.coordinator.state.topic.segment.bytes': key(integer({ min: MiB }), {
       default: 100 * MiB,
-      doc: 'segment.bytes of __share_group_state when it is made. Only full segments are compacted, and a coordinator reads all of them when it takes over.',
+      doc: 'The segment.bytes that __share_group_state is created with. Only full segments are compacted, and a new coordinator reads all segments when it takes over.',
     }),
     'group.share.delivery.count.limit': key(integer({ min: 1, max: MAX_DELIVERY_COUNT_LIMIT }), {
       default: 5,
-      doc: 'How often a record is delivered before it is given up, in share groups that do not say otherwise.',
+      doc: 'Default maximum number of delivery attempts for a record in a share group.',
     }),
     'group.share.record.lock.duration.ms': key(integer({ min: 1 }), {
       default: 30_000,
-      doc: 'How long a consumer may take for a record before others get it, in share groups that do not say otherwise.',
+      doc: 'Default time that a share consumer may hold a record before it is redelivered to others.',
     }),
     'group.share.partition.max.record.locks': key(integer({ min: 1 }), {
       default: 2000,
-      doc: 'Records of one partition that the consumers of one share group may have unacknowledged.',
+      doc: 'Maximum number of unacknowledged records per partition in a share group.',
     }),
     'group.share.max.size': key(integer({ min: 1 }), {
       default: 2000,
-      doc: 'Consumers that one share group may have.',
+      doc: 'Maximum number of consumers in a share group.',
     }),
     'group.share.max.groups': key(integer({ min: 1 }), {
       default: 2_147_483_647,
-      doc: 'Share groups that one broker may coordinate. No limit by default; early releases of Kafka allowed 10.',
+      doc: 'Maximum number of share groups that one broker coordinates. No limit by default; early releases of Kafka allowed 10.',
     }),
     'group.share.min.delivery.count.limit': key(integer({ min: 1, max: MAX_DELIVERY_COUNT_LIMIT }), {
       default: 1,
-      doc: 'The smallest delivery limit that a share group may have. 2 in Kafka: with 1, nothing is delivered again.',
+      doc: 'Minimum delivery limit that a share group may set. Kafka’s default is 2. A limit of 1 disables redelivery.',
     }),
     'group.share.max.delivery.count.limit': key(integer({ min: 1, max: MAX_DELIVERY_COUNT_LIMIT }), {
       default: MAX_DELIVERY_COUNT_LIMIT,
-      doc: 'The greatest delivery limit that a share group may have. 10 in Kafka.',
+      doc: 'Maximum delivery limit that a share group may set. Kafka’s default is 10.',
     }),
     'group.share.min.record.lock.duration.ms': key(integer({ min: 1 }), {
       default: 1,
-      doc: 'The shortest record lock that a share group may have. 15000 in Kafka: here a shorter one costs no more.',
+      doc: 'Minimum record lock duration that a share group may set. Kafka’s default is 15000; here shorter locks have no extra cost.',
     }),
     'group.share.max.record.lock.duration.ms': key(integer({ min: 1 }), {
       default: 2_147_483_647,
-      doc: 'The longest record lock that a share group may have. 60000 in Kafka: here work on a record may take days.',
+      doc: 'Maximum record lock duration that a share group may set. Kafka’s default is 60000; here processing a record may take days.',
     }),
 
     'group.share.min.partition.max.record.locks': key(integer({ min: 1 }), {
       default: 1,
-      doc: 'The least share.partition.max.record.locks that may be set for a share group.',
+      doc: 'Minimum share.partition.max.record.locks that a share group may set.',
     }),
     'group.share.max.partition.max.record.locks': key(integer({ min: 1 }), {
       default: 2_147_483_647,
-      doc: 'The greatest share.partition.max.record.locks that may be set for a share group.',
+      doc: 'Maximum share.partition.max.record.locks that a share group may set.',
     }),
 
     'barnabas.log.stray.delete.delay.ms': key(long({ min: 0 }), {
       default: 7 * 24 * HOUR_MS,
-      doc: 'How long the files of a partition are kept that a starting broker finds and the cluster does not know there. They are used again if it knows it again.',
+      doc: 'How long to keep a stray partition: one that the broker finds on disk at startup but is not assigned to it. Its files are reused if it is assigned again.',
     }),
     'barnabas.log.journal.bytes': key(long({ min: 0 }), {
       default: 128 * MiB,
@@ -425,15 +430,15 @@ export const brokerConfig = defineConfig(
     }),
     'barnabas.log.min.free.bytes': key(long({ min: -1 }), {
       default: -1,
-      doc: 'Room that records leave free on the disk of each log directory, since deletions need some before they free any. -1: a twentieth of the disk, at most 1 GiB and at least 32 MiB, but no more than a fifth of a small disk.',
+      doc: 'Free space to reserve on the disk of each log directory, because deleting data needs some space first. -1 reserves 5% of the disk, between 32 MiB and 1 GiB, but no more than 20% of a small disk.',
     }),
     'barnabas.log.max.open.partitions': key(integer({ min: 1 }), {
       default: 1000,
-      doc: 'Partition databases open at once; idle ones are closed to stay below it.',
+      doc: 'Maximum number of open partition databases. Idle ones are closed to stay below the limit.',
     }),
     'barnabas.log.tail.cache.bytes': key(long({ min: 0 }), {
       default: 64 * MiB,
-      doc: 'Memory for recent batches, over all partitions, from which consumers at the end are served. Batches over 8 KiB that are on disk take 4 MiB of it at most: older ones are read from the page cache.',
+      doc: 'Memory for caching recent batches across all partitions, which serves consumers at the end of the log. Batches over 8 KiB that are already on disk use at most 4 MiB of it; older ones are read from the page cache.',
     }),
   },
   [

@@ -22,73 +22,75 @@ export const controllerConfig = defineConfig(
     'node.id': key(integer({ min: 0 }), { required: true, doc: 'The id of this node, unique among controllers.' }),
     'controller.listeners': key(oneListener, {
       default: [{ name: 'CONTROLLER', host: '127.0.0.1', port: 7800 }],
-      doc: 'Where the controller listens: one listener, for brokers, gateways and the other controllers.',
+      doc: 'The controller’s single listener, used by brokers, gateways and the other controllers.',
     }),
     'controller.quorum.voters': key(quorumVoters(), {
       default: null,
-      doc: 'The first voters of a new cluster. Looked at only while the disk of this controller is new: from then on the quorum itself says who votes, see barnabas quorum. Where neither this nor controller.quorum.bootstrap.servers is set, this controller decides alone.',
+      doc: 'The initial voters of a new cluster. Used only while this controller’s storage is empty; after that, the quorum tracks its own membership (see barnabas quorum). If neither this nor controller.quorum.bootstrap.servers is set, the controller runs standalone.',
     }),
     'controller.quorum.bootstrap.servers': key(addresses(), {
       default: null,
-      doc: 'Controllers to ask for the others (KIP-853): of a controller that joins a quorum, and not among its first voters.',
+      doc: 'Controllers to contact to discover the quorum (KIP-853). Set it on a controller that joins an existing quorum and is not an initial voter.',
     }),
     'controller.advertised.listeners': key(advertisedListeners(), {
       default: null,
-      doc: 'Where others are told to reach this controller; its own entry in controller.quorum.voters, or what it is bound to, unless set.',
+      doc: 'The address that this controller advertises to other nodes. Default: its entry in controller.quorum.voters, or its bound address.',
     }),
     'cluster.id': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The id of the cluster. A single controller makes one up for a new cluster; several must be given the same, and one that joins that of the others, unless its disk has been formatted with it.',
+      doc: 'The cluster id. A single controller generates one for a new cluster. Multiple controllers must all be ' +
+      'given the same id, and a joining controller needs the existing cluster’s id unless its storage was ' +
+      'formatted with it.',
     }),
     'metadata.log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of the metadata log.' }),
     'metadata.log.max.record.bytes.between.snapshots': key(integer({ min: 1024 }), {
       default: 20 * 1024 * 1024,
-      doc: 'Bytes of metadata log after which the next snapshot is made and the log before it goes.',
+      doc: 'Bytes written to the metadata log before a new snapshot is taken and the preceding log is deleted.',
     }),
     'controller.quorum.election.timeout.ms': key(integer({ min: 50 }), {
       default: 1000,
-      doc: 'How long a controller hears nothing from the leader before it starts an election, and up to half as long again at random.',
+      doc: 'How long a controller waits without hearing from the leader before it starts an election. Random jitter adds up to 50%.',
     }),
     'broker.session.timeout.ms': key(integer({ min: 10 }), {
       default: 9000,
-      doc: 'How long a broker may be silent before it is fenced and its leaderships move. Should be several times broker.heartbeat.interval.ms.',
+      doc: 'How long the controller waits for a heartbeat before it fences a broker and moves its leaderships. Should be several times broker.heartbeat.interval.ms.',
     }),
     'num.partitions': key(integer({ min: 1 }), {
       default: 1,
-      doc: 'Partitions of a topic that is created without a count.',
+      doc: 'Default number of partitions for new topics.',
     }),
     'default.replication.factor': key(integer({ min: 1 }), {
       default: 1,
-      doc: 'Replicas of each partition of a topic that is created without a replication factor.',
+      doc: 'Default replication factor for new topics.',
     }),
     'auto.create.topics.enable': key(boolean(), {
       default: true,
-      doc: 'Whether a topic that a client asks about, and lets be created, is created.',
+      doc: 'Whether a topic is created automatically when a client requests its metadata and allows auto-creation.',
     }),
     'create.topic.policy.class.name': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The path of a JavaScript module that judges each topic that a client asks for (KIP-108): it exports validate(request), which throws the reason to refuse it. The same on every controller (docs/operations.md).',
+      doc: 'Path of a JavaScript module that validates topic creation requests (KIP-108). It exports validate(request), which throws an error with the reason to reject a request. Must be the same on every controller (docs/operations.md).',
     }),
     'alter.config.policy.class.name': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The same for configurations that clients change (KIP-133).',
+      doc: 'Like create.topic.policy.class.name, but validates configuration changes (KIP-133).',
     }),
     'delete.topic.enable': key(boolean(), { default: true, doc: 'Whether topics can be deleted.' }),
     'auto.leader.rebalance.enable': key(boolean(), {
       default: true,
-      doc: 'Whether leaderships go back to preferred leaders by themselves.',
+      doc: 'Whether leadership automatically moves back to preferred leaders.',
     }),
     'leader.imbalance.check.interval.seconds': key(integer({ min: 1 }), {
       default: 300,
-      doc: 'Seconds between two looks at which leaderships should go back, with auto.leader.rebalance.enable.',
+      doc: 'Interval in seconds between leader imbalance checks, if auto.leader.rebalance.enable is set.',
     }),
     'leader.imbalance.per.broker.percentage': key(integer({ min: 0, max: 100 }), {
       default: 10,
-      doc: 'Leaderships go back to a broker when it lacks more than this share of those that are its own by preference.',
+      doc: 'Leadership moves back to a broker when the percentage of its preferred partitions that it does not lead exceeds this value.',
     }),
     'min.insync.replicas': key(integer({ min: 1 }), {
       default: 1,
-      doc: `${topicDefaultKeys['min.insync.replicas'].doc} The controller goes by it in elections: it should be the same on brokers and controllers.`,
+      doc: `${topicDefaultKeys['min.insync.replicas'].doc} The controller uses it in leader elections, so it should be the same on brokers and controllers.`,
     }),
     'unclean.leader.election.enable': key(boolean(), {
       default: false,

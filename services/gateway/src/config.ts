@@ -28,7 +28,7 @@ export const gatewayConfig = defineConfig(
     // Where.
     'gateway.listeners': key(listeners(), {
       default: [{ name: 'CLIENT', host: '', port: 7600 }],
-      doc: 'Where the gateway listens for gRPC.',
+      doc: 'The gateway’s gRPC listeners.',
     }),
     'http.host': key(string({ minLength: 1 }), {
       default: '127.0.0.1',
@@ -37,102 +37,114 @@ export const gatewayConfig = defineConfig(
     'http.port': key(port(), { default: 7680, doc: 'The port on which the gateway serves HTTP.' }),
     'kafka.listener': key(namedAddress(), {
       default: null,
-      doc: 'Where a gateway or broker serves clients of Apache Kafka. Those of a broker find the other brokers there, and go to the leaders of partitions themselves; those of a gateway see the gateways of its kafka.gateway.set as brokers. SASL_SSL://host:port, SSL:// and SASL_PLAINTEXT:// speak that protocol, and any other NAME://host:port what listener.security.protocol.map says, with the settings of listeners of that name. host:port alone has no TLS, and takes the logins of the first of gateway.listeners (at a broker alone: of listeners) that asks for some; if none does, it admits every client, or none where they require certificates. Not set: nowhere.',
+      doc: 'The address on which a gateway or broker serves Apache Kafka clients. Clients of a broker discover the ' +
+      'other brokers and connect directly to partition leaders; clients of a gateway see the gateways in its ' +
+      'kafka.gateway.set as brokers. SASL_SSL://host:port, SSL:// and SASL_PLAINTEXT:// select that protocol. ' +
+      'Any other NAME://host:port uses the protocol in listener.security.protocol.map and the settings of ' +
+      'listeners with that name. A bare host:port has no TLS and uses the SASL settings of the first entry of ' +
+      'gateway.listeners (or of listeners, on a broker without a gateway) that requires SASL. If there is ' +
+      'none, it accepts all clients, or no clients if those listeners require certificates. If not set, the ' +
+      'Kafka listener is disabled.',
     }),
     'kafka.advertised.listener': key(address(), {
       default: null,
-      doc: 'Where such clients reach this very node, and no other. Not set: at kafka.listener, or under the name of the machine where that is every interface.',
+      doc: 'The address advertised to Kafka clients. It must reach this node and no other. Default: kafka.listener, with the host name substituted if that binds all interfaces.',
     }),
     'kafka.gateway.set': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'Gateways with the same name here, and the same TLS and login mechanisms at kafka.listener, appear to Kafka’s clients as the brokers of one cluster: each client must reach all of them. none: this gateway appears alone. Not set: gateways are one set if their listeners have the same name, and their advertised hosts differ at most in the numbers before the first dot (gateway-1.example.com, gateway-2.example.com) or in the last part of an IP address; loopback counts within one machine, and a gateway on every interface without kafka.advertised.listener appears alone.',
+      doc: 'Gateways with the same value, and the same TLS setting and SASL mechanisms on kafka.listener, appear to ' +
+      'Kafka clients as the brokers of one cluster. Every client must be able to reach all of them. With none, ' +
+      'this gateway appears alone. If not set, gateways form a set when their listeners have the same name and ' +
+      'their advertised hosts differ only in the digits before the first dot (gateway-1.example.com, ' +
+      'gateway-2.example.com) or in the last part of an IP address. Loopback addresses match only within one ' +
+      'machine, and a gateway bound to all interfaces without kafka.advertised.listener appears alone.',
     }),
     'group.share.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 5_000,
-      doc: 'How often members of share groups that speak Kafka’s protocol are to be heard from.',
+      doc: 'Heartbeat interval for share group members that use the Kafka protocol.',
     }),
     'group.share.session.timeout.ms': key(integer({ min: 1 }), {
       default: 45_000,
-      doc: 'How long such a member may be silent before it has to join again.',
+      doc: 'Session timeout for share group members that use the Kafka protocol. A member that exceeds it must rejoin.',
     }),
     'console.allowed.hosts': key(list(string({ minLength: 1 }), { unique: true }), {
       default: [],
-      doc: 'Host names under which the console, the HTTP API and schemas are served, such as that of a proxy before them. IP addresses, localhost, http.host and the names in its certificate, but for wildcards, are allowed without it.',
+      doc: 'Additional host names under which the console, HTTP API and schema registry are served, such as the name of a reverse proxy. IP addresses, localhost, http.host and the non-wildcard names in its certificate are always allowed.',
     }),
     'controller.quorum.voters': key(quorumVoters(), {
       default: null,
-      doc: 'The controllers that vote, where the configuration says so. Who else votes by now they tell themselves.',
+      doc: 'A static list of voting controllers. Later membership changes are discovered from them.',
     }),
     'controller.quorum.bootstrap.servers': key(addresses(), {
       default: null,
-      doc: 'Controllers to ask for the others, where the quorum says who votes (KIP-853). This or controller.quorum.voters must be given.',
+      doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
     }),
 
     // How it writes for clients that send records instead of batches.
     'linger.ms': key(integer({ min: 0 }), {
       default: 0,
-      doc: 'How long a record of a thin client waits for others to share its batch. Records that are there at once share one anyway.',
+      doc: 'How long the gateway waits for more records from thin clients to fill a batch. Records that arrive together are always batched.',
     }),
     'batch.size': key(integer({ min: 0 }), {
       default: 65_536,
-      doc: 'A batch of the records of thin clients is sent when it has this size.',
+      doc: 'Size in bytes at which the gateway sends a batch of records from thin clients.',
     }),
     'gateway.compression.type': key(enumeration(COMPRESSION_TYPES), {
       default: 'none',
-      doc: 'How the gateway compresses the batches that it makes of the records of thin clients.',
+      doc: 'Compression codec for the batches that the gateway builds for thin clients.',
     }),
     'buffer.memory': key(long({ min: MiB }), {
       default: 64 * MiB,
-      doc: 'The most bytes that one client may have on their way through the gateway.',
+      doc: 'Maximum bytes that one client may have in flight through the gateway.',
     }),
 
     // How long it tries.
     'request.timeout.ms': key(integer({ min: 1 }), {
       default: 30_000,
-      doc: 'How long the gateway waits for a leader to answer before the request counts as lost.',
+      doc: 'How long the gateway waits for a leader’s response before it treats the request as lost.',
     }),
     ...delegationTokenKeys,
     'delivery.timeout.ms': key(integer({ min: 1 }), {
       default: 120_000,
-      doc: 'How long the gateway goes on trying to write a record of a thin client. Its own timeout_ms ends the wait for the answer.',
+      doc: 'How long the gateway keeps retrying a record from a thin client. The client’s own timeout_ms limits the wait for the response.',
     }),
 
     // What one request, stream or client may cost.
     'message.max.bytes': key(integer({ min: 0 }), {
       default: 1_048_588,
-      doc: 'The largest batch that the gateway makes of records for a topic without max.message.bytes of its own; as large as the brokers take.',
+      doc: 'Maximum size of a batch that the gateway builds for a topic that does not set max.message.bytes. Should match the brokers’ limit.',
     }),
     'socket.request.max.bytes': key(integer({ min: 1 }), {
       default: 100 * MiB,
-      doc: 'The most bytes of batches and records in one produce request.',
+      doc: 'Maximum bytes of batches and records in one produce request.',
     }),
     'barnabas.request.max.records': key(integer({ min: 1 }), {
       default: 100_000,
-      doc: 'The most records in one produce request of a thin client.',
+      doc: 'Maximum number of records in one produce request from a thin client.',
     }),
     'queued.max.request.bytes': key(long({ min: 1 }), {
       default: 128 * MiB,
-      doc: 'Bytes taken from clients and not yet written, over all of them. A client may have twice as many as are left free; beyond that the gateway stops reading its produce streams.',
+      doc: 'Limit on bytes received from all clients and not yet written. One client may hold twice the remaining capacity; beyond that, the gateway pauses its produce streams.',
     }),
     'barnabas.queued.max.stream.bytes': key(long({ min: 1 }), {
       default: 16 * MiB,
-      doc: 'Bytes of one produce stream that may be on their way; beyond it the gateway stops reading that stream.',
+      doc: 'Maximum bytes in flight on one produce stream. Beyond that, the gateway pauses the stream.',
     }),
     'barnabas.fetch.stream.buffer.bytes': key(integer({ min: 65_536 }), {
       default: 4 * MiB,
-      doc: 'What the gateway holds for one fetch, consume or Subscribe stream whose client does not read; each leader may add one message.',
+      doc: 'Bytes that the gateway buffers for one fetch, consume or Subscribe stream whose client is not reading. Each leader may add one more message.',
     }),
     'barnabas.fetch.buffer.bytes': key(long({ min: MiB }), {
       default: 256 * MiB,
-      doc: 'What the gateway holds for all fetch, consume and Subscribe streams together. The more of it is given out, the smaller are the buffers of new streams; each has 65,536 bytes at least.',
+      doc: 'Total buffer size for all fetch, consume and Subscribe streams. New streams get smaller buffers as it fills, but always at least 65,536 bytes.',
     }),
     'barnabas.fetch.max.stream.subscriptions': key(integer({ min: 1 }), {
       default: 10_000,
-      doc: 'The most partitions on one fetch stream.',
+      doc: 'Maximum number of partitions on one fetch stream.',
     }),
     'fetch.max.bytes': key(integer({ min: 1024 }), {
       default: 8 * MiB,
-      doc: 'The most bytes of batches in one message of a fetch stream, whatever the client asks for.',
+      doc: 'Maximum bytes of batches in one fetch stream message, regardless of what the client requests.',
     }),
   },
   [
