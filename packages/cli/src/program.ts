@@ -66,19 +66,19 @@ export interface ProgramOptions {
 
 export function createProgram({ version, run, writeOut, writeError, json }: ProgramOptions): Command {
   const program = new Command('barnabas')
-    .description("A distributed commit log with Kafka's model, spoken over gRPC.")
+    .description("A distributed commit log with Kafka's model, served over gRPC.")
     .version(version)
     .addOption(
-      new Option('-b, --bootstrap <host:port>', 'where the cluster answers')
+      new Option('-b, --bootstrap <host:port>', 'address of a gateway or broker')
         .env('BARNABAS_BOOTSTRAP')
         .argParser(bootstrap)
         .default([DEFAULT_BOOTSTRAP], DEFAULT_BOOTSTRAP),
     )
     .option(
       '--profile <name>',
-      'a cluster that "barnabas profiles" lists, or a file such as ./client.properties (env: BARNABAS_PROFILE)',
+      'a profile from "barnabas profiles", or a file such as ./client.properties (env: BARNABAS_PROFILE)',
     )
-    .option('--json', 'print JSON for machines')
+    .option('--json', 'print machine-readable JSON')
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
     .showHelpAfterError(false);
   addKafkaOptions(program);
@@ -160,8 +160,8 @@ Examples:
   barnabas start                                      run everything in this process
   barnabas topics create clicks --partitions 8
   cat access.log | barnabas produce clicks
-  barnabas consume clicks --last 10 -e                the last ten records
-  barnabas find clicks order-17                       records that contain it
-  barnabas groups explain billing                     why a group is behind
-  barnabas explain retention.ms                       what a key, error or metric means
+  barnabas consume clicks --last 10 -e                print the last ten records
+  barnabas find clicks order-17                       search a topic
+  barnabas groups explain billing                     diagnose consumer lag
+  barnabas explain retention.ms                       look up a key, error or metric
 `;

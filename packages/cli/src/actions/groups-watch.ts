@@ -22,6 +22,8 @@ const LOOK_TIMEOUT_MS = 10_000;
 
 interface WatchFlags extends GroupsFlags {
   readonly intervalMs: number;
+  readonly count?: number;
+  /** Hidden alias of `count`. */
   readonly looks?: number;
 }
 
@@ -36,7 +38,7 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
       const groups = await unlessEnded(look(context, admin, args, flags, looks === 1), stop);
       if (groups !== undefined) view(groups);
       context.output.push();
-      if (stop.aborted || looks === flags.looks) return;
+      if (stop.aborted || looks === (flags.count ?? flags.looks)) return;
       // An interrupted sleep rejects: what ends the loop is the signal.
       await sleep(flags.intervalMs, undefined, { signal: stop }).catch(() => {});
       if (stop.aborted) return;

@@ -384,7 +384,7 @@ describe('watch', () => {
   test('holds on to nothing, however often it looks', async () => {
     await commit({ 'clicks/0': 1 });
     const any = jest.spyOn(AbortSignal, 'any');
-    expect((await groups('watch', 'g', '--interval-ms', '1', '--looks', '12')).code).toBe(0);
+    expect((await groups('watch', 'g', '--interval-ms', '1', '--count', '12')).code).toBe(0);
     const signals = any.mock.results.map(({ value }) => value as AbortSignal);
     any.mockRestore();
     expect(Math.max(...signals.map((signal) => getEventListeners(signal, 'abort').length))).toBe(0);
@@ -392,7 +392,7 @@ describe('watch', () => {
 
   test('JSON, a line for each', async () => {
     await commit({ 'clicks/0': 1 });
-    const { out } = await groups('watch', '--all-groups', '--looks', '2', '--interval-ms', '1', '--json');
+    const { out } = await groups('watch', '--all-groups', '--count', '2', '--interval-ms', '1', '--json');
     const looks = out
       .trim()
       .split('\n')

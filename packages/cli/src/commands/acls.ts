@@ -33,46 +33,46 @@ function aboutResources(command: Command): Command {
 
 function aboutRules(command: Command): Command {
   return aboutResources(command)
-    .requiredOption('--principal <principal>', 'who: User:name, User:* for everyone, or Tenant:name', gatherPrincipals)
-    .option('--operation <names>', 'what, with commas between: read, write, create, …, or all', gather)
+    .requiredOption('--principal <principal>', 'the principal: User:name, User:* for everyone, or Tenant:name', gatherPrincipals)
+    .option('--operation <names>', 'comma-separated operations: read, write, create, …, or all', gather)
     .addOption(
       new Option(
         '--producer',
-        'what a producer needs: for a --topic, and a --transactional-id if it has one',
+        'the operations a producer needs on a --topic and an optional --transactional-id',
       ).conflicts('operation'),
     )
     .addOption(
-      new Option('--consumer', 'what a member of a group needs: for a --topic and a --group').conflicts('operation'),
+      new Option('--consumer', 'the operations a consumer needs on a --topic and a --group').conflicts('operation'),
     )
-    .option('--host <address>', 'from where (default: "*")', gather)
-    .addOption(new Option('--prefixed', 'the name is the beginning of names').default(false))
-    .addOption(new Option('--deny', 'a rule that denies').default(false))
+    .option('--host <address>', 'the client address (default: "*")', gather)
+    .addOption(new Option('--prefixed', 'match the resource name as a prefix').default(false))
+    .addOption(new Option('--deny', 'deny the operations instead of allowing them').default(false))
     .addHelpText('after', '\nEach option with a value may be repeated: --topic a --topic b.');
 }
 
 export function addAclsCommands(program: Command, run: Run): void {
-  const acls = program.command('acls').description('rules about who may do what');
+  const acls = program.command('acls').description('manage access control lists (ACLs)');
   aboutResources(acls.command('list'))
     .description(
-      'list the rules: all, or those that hold for a topic, group or id, whether by its name or a beginning of it',
+      'list all ACLs, or those that match a topic, group or transactional id by name or prefix',
     )
-    .option('--principal <principal>', 'only those of User:name', gatherPrincipals)
+    .option('--principal <principal>', 'only ACLs of this principal, such as User:name', gatherPrincipals)
     .action(run(async () => (await actions()).list));
   aboutRules(acls.command('add'))
-    .description('add rules; a denial wins over what others allow')
+    .description('add ACLs; deny takes precedence over allow')
     .action(run(async () => (await actions()).add));
   aboutRules(acls.command('remove'))
-    .description('remove rules that were added with the same options')
+    .description('remove ACLs that were added with the same options')
     .addOption(
-      new Option('--all', 'all rules of the principal; with --topic or another resource, those with just its name')
+      new Option('--all', 'all ACLs of the principal; with --topic or another resource, only those with exactly that name')
         .default(false)
         .conflicts(['operation', 'producer', 'consumer']),
     )
     .action(run(async () => (await actions()).remove));
   aboutResource(acls.command('explain'))
-    .description('say whether a principal may do an operation, and which rule decides')
-    .requiredOption('--principal <principal>', 'who: User:name', principal)
-    .requiredOption('--operation <name>', 'what: read, write, …')
-    .option('--host <address>', 'from where', '')
+    .description('show whether a principal may perform an operation, and which ACL decides')
+    .requiredOption('--principal <principal>', 'the principal: User:name', principal)
+    .requiredOption('--operation <name>', 'the operation: read, write, …')
+    .option('--host <address>', 'the client address', '')
     .action(run(async () => (await actions()).explain));
 }

@@ -8,18 +8,18 @@ const actions = () => import('../actions/apply.js');
 
 export function addApplyCommands(program: Command, run: Run): void {
   declared(program.command('apply'))
-    .description('bring the cluster to what YAML documents declare: topics, schemas, users with their rules')
+    .description('apply YAML declarations of topics, schemas, users and their ACLs to the cluster')
     .option('--dry-run', 'only show what would change')
     .addOption(yes())
     .action(run(async () => (await actions()).apply));
   declared(program.command('diff'))
-    .description('show what "apply" would change; ends with 1 if there is anything')
+    .description('show what "apply" would change; exits with status 1 if there are differences')
     .action(run(async () => (await actions()).diff));
 }
 
 /** For documents of the kind Connector. */
 export function connectUrl(): Option {
-  return new Option('--connect-url <url>', 'where a Connect worker answers, for connectors')
+  return new Option('--connect-url <url>', 'REST URL of a Connect worker, for connectors')
     .env('BARNABAS_CONNECT_URL')
     .default('http://127.0.0.1:8083');
 }
@@ -28,12 +28,12 @@ function declared(command: Command): Command {
   return command
     .requiredOption(
       '-f, --filename <file>',
-      'a file, a directory with all below it, or - for standard input; may be repeated',
+      'a file, a directory (read recursively), or - for standard input; may be repeated',
       gather,
     )
-    .option('--prune', 'delete what an earlier apply has made and no document declares any more')
-    .option('--delete-records', 'with --prune: topics may go with their records')
-    .option('--owner <name>', 'whose documents these are, where several repositories use --prune', 'default')
+    .option('--prune', 'delete resources that an earlier apply created and that are no longer declared')
+    .option('--delete-records', 'with --prune: allow deleting topics that contain records')
+    .option('--owner <name>', 'owner of these declarations, for when several repositories use --prune', 'default')
     .addOption(connectUrl())
-    .option('--reset-passwords', 'set passwords again that cannot be compared with those in the cluster');
+    .option('--reset-passwords', 'reset passwords that cannot be compared with those in the cluster');
 }

@@ -8,22 +8,22 @@ const actions = () => import('../actions/backup.js');
 export function addBackupCommands(program: Command, run: Run): void {
   const backup = program
     .command('backup')
-    .description('copy a running cluster into a directory, and make a new one of it');
+    .description('back up a running cluster to a directory, or restore it to a new cluster');
   backup
     .command('create <directory>')
     .description(
-      'copy topics, settings, positions of groups, users and access rules; an earlier copy is brought up to date',
+      'back up topics, configuration, group offsets, users and ACLs; updates an existing backup',
     )
-    .option('--no-users', 'leave users out')
-    .option('--node-config <file>', 'how a gateway reaches the controllers, which alone know hashes of passwords')
+    .option('--no-users', 'exclude users')
+    .option('--node-config <file>', 'gateway configuration for reaching the controllers, which hold the password hashes')
     .addOption(encryptionKeys())
     .action(run(async () => (await actions()).create));
   backup
     .command('restore <directory>')
-    .description('fill an empty cluster; records keep their offsets')
+    .description('restore a backup to an empty cluster, preserving offsets')
     .option(
       '--listen <host:port>',
-      'where the brokers of the cluster reach this machine (default: 127.0.0.1, any port)',
+      'address at which the brokers can reach this machine (default: 127.0.0.1, any port)',
     )
     .addOption(encryptionKeys())
     .action(run(async () => (await actions()).restore));

@@ -8,52 +8,52 @@ import { addProducerOptions } from './produce.js';
 const actions = () => import('../actions/bench.js');
 
 export function addBenchCommands(program: Command, run: Run): void {
-  const bench = program.command('bench').description('measure a running cluster');
+  const bench = program.command('bench').description('benchmark a running cluster');
   const produce = bench
     .command('produce')
-    .description('produce records as fast as the cluster takes them')
+    .description('measure producer throughput')
     .option('-t, --topic <name>', 'the topic; created if it does not exist', 'barnabas-bench')
-    .option('-n, --records <n>', 'how many records', wholeNumber(1), 1_000_000)
+    .option('-n, --records <n>', 'number of records', wholeNumber(1), 1_000_000)
     .option('-s, --record-size <bytes>', 'the size of each value', wholeNumber(0), 1024)
     .addOption(
-      new Option('--payload-file <file>', 'send values of this file, picked at random').conflicts('recordSize'),
+      new Option('--payload-file <file>', 'send values picked at random from this file').conflicts('recordSize'),
     )
     .option(
       '--payload-delimiter <text>',
-      'with --payload-file: what separates its values; knows \\t and \\xHH (default: \\n)',
+      'with --payload-file: the value separator; supports \\t and \\xHH (default: \\n)',
     )
     .addOption(
-      new Option('--payload-monotonic', "each value is its record's number").conflicts(['recordSize', 'payloadFile']),
+      new Option('--payload-monotonic', "use each record's sequence number as its value").conflicts(['recordSize', 'payloadFile']),
     )
-    .option('--partitions <n>', 'partitions of the topic if it is created', wholeNumber(1), 1)
-    .option('--rate <n>', 'records a second at most (default: no limit)', wholeNumber(1))
-    .option('--warmup-records <n>', 'send so many first, which are not measured', wholeNumber(0), 0)
-    .option('--transactional-id <id>', 'send in transactions of this id')
+    .option('--partitions <n>', 'number of partitions if the topic is created', wholeNumber(1), 1)
+    .option('--rate <n>', 'maximum records per second (default: no limit)', wholeNumber(1))
+    .option('--warmup-records <n>', 'number of unmeasured records to send first', wholeNumber(0), 0)
+    .option('--transactional-id <id>', 'send in transactions with this transactional id')
     .option(
       '--transaction-duration-ms <ms>',
-      'with --transactional-id: commit so often (default: 3000)',
+      'with --transactional-id: the commit interval (default: 3000)',
       wholeNumber(1),
     )
-    .option('--reporting-interval-ms <ms>', 'say so often how fast it is, on standard error', wholeNumber(1))
+    .option('--reporting-interval-ms <ms>', 'interval between progress reports on standard error', wholeNumber(1))
     .option('--print-metrics', "print the producer's own metrics at the end");
   addProducerOptions(produce).action(run(async () => (await actions()).benchProduce));
   bench
     .command('consume')
-    .description('consume records as fast as the cluster sends them')
+    .description('measure consumer throughput')
     .option('-t, --topic <name>', 'the topic', 'barnabas-bench')
-    .option('-n, --records <n>', 'how many records (default: all that are there)', wholeNumber(1))
-    .addOption(new Option('-g, --group <id>', 'read as a member of a group, and commit').argParser(groupName))
-    .option('--timeout-ms <ms>', 'with --group: end when no record came for this long (default: 10000)', wholeNumber(1))
-    .option('--reporting-interval-ms <ms>', 'say so often how fast it is, on standard error', wholeNumber(1))
+    .option('-n, --records <n>', 'number of records (default: all existing records)', wholeNumber(1))
+    .addOption(new Option('-g, --group <id>', 'consume as a member of this group and commit offsets').argParser(groupName))
+    .option('--timeout-ms <ms>', 'with --group: exit if no record arrives for this long (default: 10000)', wholeNumber(1))
+    .option('--reporting-interval-ms <ms>', 'interval between progress reports on standard error', wholeNumber(1))
     .option('--print-metrics', "print the consumer's own metrics at the end")
     .action(run(async () => (await actions()).benchConsume));
   const e2e = bench
     .command('e2e')
-    .description('measure the time from send to receipt at a fixed rate')
+    .description('measure end-to-end latency at a fixed rate')
     .option('-t, --topic <name>', 'the topic; created if it does not exist', 'barnabas-bench-e2e')
     .option('-s, --record-size <bytes>', 'the size of each value', wholeNumber(8), 1024)
-    .option('--partitions <n>', 'partitions of the topic if it is created', wholeNumber(1), 1)
-    .option('--rate <n>', 'records a second', wholeNumber(1, 1_000_000), 1000)
-    .option('--seconds <n>', 'how long', wholeNumber(1, 86_400), 10);
+    .option('--partitions <n>', 'number of partitions if the topic is created', wholeNumber(1), 1)
+    .option('--rate <n>', 'records per second', wholeNumber(1, 1_000_000), 1000)
+    .option('--seconds <n>', 'duration of the run', wholeNumber(1, 86_400), 10);
   addProducerOptions(e2e).action(run(async () => (await actions()).benchEndToEnd));
 }

@@ -6,22 +6,22 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/brokers.js');
 
 export function addBrokersCommands(program: Command, run: Run): void {
-  const brokers = program.command('brokers').description('list brokers, empty them, and forget them');
+  const brokers = program.command('brokers').description('list, decommission and unregister brokers');
   brokers
     .command('list')
-    .description('list registered brokers, with what they hold')
+    .description('list registered brokers and what they host')
     .action(run(async () => (await import('../actions/cluster.js')).listBrokers));
   brokers
     .command('decommission')
-    .description('move everything away from brokers and keep new replicas off them; ends when they are empty')
-    .argument('<broker...>', 'their node ids: name all of a machine that is to go', (text) => nodeId(text))
-    .option('--cancel', 'take it back: the broker stays')
-    .option('--no-wait', 'begin, say how much there is to move, and end')
-    .option('--interval-ms <ms>', 'how often to look how far it is', wholeNumber(1), 500)
+    .description('move all replicas off brokers and assign them no new ones; waits until they are empty')
+    .argument('<broker...>', 'node ids; to remove a machine, list all of its brokers', (text) => nodeId(text))
+    .option('--cancel', 'cancel the decommissioning and keep the broker')
+    .option('--no-wait', 'start, report how much must move, and exit')
+    .option('--interval-ms <ms>', 'interval between progress checks', wholeNumber(1), 500)
     .action(run(async () => (await actions()).decommission));
   brokers
     .command('unregister')
-    .description('forget a broker that is empty and has been stopped')
-    .argument('<broker>', 'its node id', nodeId)
+    .description('unregister a broker that is empty and stopped')
+    .argument('<broker>', 'the node id', nodeId)
     .action(run(async () => (await actions()).unregister));
 }

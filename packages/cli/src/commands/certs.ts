@@ -4,13 +4,13 @@ import { gather, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addCertsCommands(program: Command, run: Run): void {
-  const certs = program.command('certs').description('certificates for a first trial of TLS');
+  const certs = program.command('certs').description('generate certificates for trying out TLS');
   certs
     .command('dev')
-    .description('make an authority, and certificates for nodes and clients, as PEM files')
-    .option('-d, --directory <directory>', 'where they are written', './certs')
-    .option('--host <name>', 'a name or address of nodes; may be repeated (default: localhost, 127.0.0.1, ::1)', gather)
-    .option('--client <name>', 'whose client certificate to make; may be repeated (default: client)', gather)
-    .option('--days <n>', 'how long they hold', wholeNumber(1, 3650), 365)
+    .description('create a CA and node and client certificates as PEM files')
+    .option('-d, --directory <directory>', 'output directory', './certs')
+    .option('--host <name>', 'a host name or address of the nodes; may be repeated (default: localhost, 127.0.0.1, ::1)', gather)
+    .option('--client <name>', 'name of a client to create a certificate for; may be repeated (default: client)', gather)
+    .option('--days <n>', 'validity period in days', wholeNumber(1, 3650), 365)
     .action(run(async () => (await import('../actions/certs.js')).dev));
 }

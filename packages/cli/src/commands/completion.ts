@@ -9,13 +9,13 @@ const actions = () => import('../actions/completion.js');
 export function addCompletionCommands(program: Command, run: Run): void {
   program
     .command('completion')
-    .description('print what makes a shell complete commands, options and names')
-    .addArgument(new Argument('<shell>', 'which shell').choices([...SHELLS]))
+    .description('print a shell completion script for commands, options and names')
+    .addArgument(new Argument('<shell>', 'the shell').choices([...SHELLS]))
     .addHelpText(
       'after',
       `
 bash:  add to ~/.bashrc:  source <(barnabas completion bash)
-zsh:   add to ~/.zshrc, behind compinit:  source <(barnabas completion zsh)
+zsh:   add to ~/.zshrc, after compinit:  source <(barnabas completion zsh)
 fish:  barnabas completion fish > ~/.config/fish/completions/barnabas.fish`,
     )
     .action(run(async () => (await actions()).printScript));

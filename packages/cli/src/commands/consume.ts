@@ -8,52 +8,52 @@ import type { Run } from './run.js';
 export function addConsumeCommand(program: Command, run: Run): void {
   program
     .command('consume')
-    .description('print the records of topics, from now on unless told otherwise')
-    .argument('<topic...>', "topics, or some partitions of one: clicks:0,2; 'orders.*' is a pattern")
-    .option('--from-beginning', 'begin with the oldest record; with --group where nothing is committed')
+    .description('print records from topics; by default only new records')
+    .argument('<topic...>', "topics, or partitions of a topic: clicks:0,2; 'orders.*' is a pattern")
+    .option('--from-beginning', 'start at the oldest record; with --group, only where no offset is committed')
     .addOption(
-      new Option('-o, --offset <n>', 'begin at this offset, with -N so many before the end, or at: beginning, end')
+      new Option('-o, --offset <n>', 'start at this offset, N before the end (-N), beginning or end')
         .argParser(offsetFlag)
         .conflicts('fromBeginning'),
     )
     .addOption(
       new Option(
         '--since <time>',
-        'begin with the first record at or after 2026-07-01T12:00 (UTC), seconds or ms since 1970, or -1h30m',
+        'start at the first record at or after 2026-07-01T12:00 (UTC), seconds or ms since 1970, or -1h30m',
       )
         .argParser(momentFlag)
         .conflicts(['fromBeginning', 'offset']),
     )
     .addOption(
-      new Option('--last <n>', 'begin with the newest records, so many in all; with -e end after them')
+      new Option('--last <n>', 'start with the newest N records across all partitions; with -e, exit after them')
         .argParser(wholeNumber(1, 1_000_000))
         .conflicts(['fromBeginning', 'offset', 'since']),
     )
     .option(
       '-p, --partition <list>',
-      'only these partitions, with commas between (default: all)',
+      'comma-separated partitions to read (default: all)',
       repeatable(partitionList),
     )
     .addOption(
-      new Option('-g, --group <id>', 'as a member of this group: go on where it has committed, commit what is printed')
+      new Option('-g, --group <id>', 'consume as a member of this group: resume from its offsets and commit printed records')
         .argParser(groupName)
         .conflicts(['partition', 'offset', 'since', 'last', 'exitAtEnd']),
     )
     .option(
       '--group-instance-id <id>',
-      'a static member: nothing moves while it is away for less than a session',
+      'join as a static member, which keeps its partitions if it returns within the session timeout',
       groupName,
     )
     .addOption(
-      new Option('-k, --key <text>', 'the records of this key that are there now, oldest first').conflicts([
+      new Option('-k, --key <text>', 'print the existing records with this key, oldest first').conflicts([
         'group',
         'last',
         'since',
       ]),
     )
-    .option('-n, --max-messages <n>', 'end after this many records', wholeNumber(1))
-    .option('--timeout-ms <ms>', 'end when no record came for this long', wholeNumber(1))
-    .option('-e, --exit-at-end', 'end at the records that are there now')
+    .option('-n, --max-messages <n>', 'exit after this many records', wholeNumber(1))
+    .option('--timeout-ms <ms>', 'exit if no record arrives for this long', wholeNumber(1))
+    .option('-e, --exit-at-end', 'exit at the current end of the log')
     .option(
       '-f, --format <format>',
       "fields %t %p %o %k %v %h %T, escapes \\n \\t \\xHH, or json, csv, tsv (default: '%v\\n')",
@@ -61,7 +61,7 @@ export function addConsumeCommand(program: Command, run: Run): void {
     .addOption(csvColumns())
     .option(
       '--decode',
-      'print as JSON what has a registered schema, and the records of __consumer_offsets and other coordinators',
+      'print records with a registered schema, and those of __consumer_offsets and other coordinator topics, as JSON',
     )
     .addOption(
       new Option('--isolation-level <level>', 'whether to read records of open transactions')
@@ -73,12 +73,12 @@ export function addConsumeCommand(program: Command, run: Run): void {
       `
 Examples:
   barnabas consume clicks --last 10 -e        the last ten records
-  barnabas consume clicks --since -1h -e      those of the last hour
-  barnabas consume clicks --from-beginning    all records, and those to come
+  barnabas consume clicks --since -1h -e      records from the last hour
+  barnabas consume clicks --from-beginning    all existing and new records
 
 Formats:
   %t topic, %p partition, %o offset, %T timestamp in ms, %k key, %v value, %h headers as key=value,key=value,
-  %% a per cent sign; null is nothing
+  %% a percent sign; null prints as empty
   \\n, \\t, \\r, \\0, \\\\ and \\xHH (a byte)
   json: a line for each record; keys and values that are not UTF-8 are in keyBase64 and valueBase64
   csv, tsv: a column for each field of JSON values; an apostrophe precedes text that a spreadsheet would run as a formula`,

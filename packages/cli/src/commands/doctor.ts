@@ -6,8 +6,8 @@ export function addDoctorCommand(program: Command, run: Run): void {
   program
     .command('doctor')
     .description(
-      'look at the cluster, its configuration, the way to it and this machine: what is wrong, and what to do',
+      'diagnose the cluster, its configuration, connectivity and this machine, and suggest fixes',
     )
-    .option('-d, --data-dir <directory>', "a node's directory on this machine, for its disk", './data')
+    .option('-d, --data-dir <directory>', 'data directory of a local node, to check its disk', './data')
     .action(run(async () => (await import('../actions/doctor.js')).doctor));
 }

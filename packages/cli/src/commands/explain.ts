@@ -6,9 +6,9 @@ import type { Run } from './run.js';
 export function addExplainCommand(program: Command, run: Run): void {
   program
     .command('explain')
-    .description('tell what a configuration key, error, metric or connector’s key means; without a name, what there is')
-    .argument('[name...]', 'a name, a part of one, an error’s number, or what has keys: topic, broker, …')
-    .option('--all', 'everything, to read or to put on pages of your own')
-    .addOption(new Option('--format <format>', 'how to print it').choices(['text', 'markdown', 'json']))
+    .description('look up a configuration key, error, metric or connector key; without a name, list the sections')
+    .argument('[name...]', 'a full or partial name, an error code, or a section: topic, broker, …')
+    .option('--all', 'print the whole reference')
+    .addOption(new Option('--format <format>', 'output format').choices(['text', 'markdown', 'json']))
     .action(run(async () => (await import('../actions/explain.js')).explainNames));
 }

@@ -6,21 +6,21 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/features.js');
 
 export function addFeaturesCommands(program: Command, run: Run): void {
-  const features = program.command('features').description('look at and change the levels of features');
+  const features = program.command('features').description('show and change feature levels');
   features
     .command('describe')
-    .description('list features, their levels, and what is supported')
+    .description('list features with their current and supported levels')
     .action(run(async () => (await actions()).describeFeatures));
   features
     .command('upgrade')
-    .description('raise features to the levels given, or all to the highest supported')
+    .description('upgrade features to the given levels, or all features to the highest supported level')
     .option('--feature <name=level>', 'a feature and its level; may be repeated', keyValue)
-    .option('--dry-run', 'check everything and change nothing')
+    .option('--dry-run', 'validate without changing anything')
     .action(run(async () => (await actions()).upgradeFeatures));
   features
     .command('downgrade')
-    .description('lower features to the levels given')
+    .description('downgrade features to the given levels')
     .option('--feature <name=level>', 'a feature and its level; may be repeated', keyValue)
-    .option('--dry-run', 'check everything and change nothing')
+    .option('--dry-run', 'validate without changing anything')
     .action(run(async () => (await actions()).downgradeFeatures));
 }

@@ -8,15 +8,15 @@ import type { Run } from './run.js';
 export function addFindCommand(program: Command, run: Run): void {
   program
     .command('find')
-    .description('find records of a topic by what is in their key, value or headers')
+    .description("search the keys, values and headers of a topic's records")
     .argument('<topic>', "a topic, or some of its partitions: clicks:0,2; 'orders.*' is a pattern")
-    .argument('<text>', 'what a record has to contain')
-    .option('-i, --ignore-case', 'take capitals and small letters for the same')
-    .option('-n, --max-messages <n>', 'end after this many', wholeNumber(1))
-    .option('--since <time>', 'look only from then on: 2026-07-01T12:00, or -1h30m (default: all records)', momentFlag)
-    .option('-f, --format <format>', 'how to print them, as for consume', '%t-%p %o %k %v\\n')
+    .argument('<text>', 'the text to search for')
+    .option('-i, --ignore-case', 'match case-insensitively')
+    .option('-n, --max-messages <n>', 'exit after this many matches', wholeNumber(1))
+    .option('--since <time>', 'search from this time: 2026-07-01T12:00, or -1h30m (default: all records)', momentFlag)
+    .option('-f, --format <format>', 'output format, as for consume', '%t-%p %o %k %v\\n')
     .addOption(csvColumns())
-    .option('--decode', 'look in, and print, the JSON of records that have a registered schema')
+    .option('--decode', 'search and print records with a registered schema as JSON')
     .addOption(
       new Option('--isolation-level <level>', 'whether to read records of open transactions')
         .choices(['read_uncommitted', 'read_committed'])
@@ -25,8 +25,8 @@ export function addFindCommand(program: Command, run: Run): void {
     .addHelpText(
       'after',
       `
-Prints the topic with the partition, the offset, the key and the value of each. Ends with 1 if there is none, like grep.
-More conditions: barnabas sql "SELECT * FROM clicks WHERE page = '/' AND ms > 20".`,
+Prints the topic, partition, offset, key and value of each match. Like grep, exits with status 1 if nothing matches.
+For other conditions, use SQL: barnabas sql "SELECT * FROM clicks WHERE page = '/' AND ms > 20".`,
     )
     .action(run(async () => (await import('../actions/find.js')).find));
 }

@@ -1,4 +1,5 @@
 /** `barnabas groups …`: names and options. */
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import { dateTime, duration, groupStates } from '../groups/option-parsers.js';
 import { gatherTopics } from '../groups/topic-selection.js';
@@ -8,49 +9,49 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/groups.js');
 
 export function addGroupsCommands(program: Command, run: Run): void {
-  const groups = program.command('groups').description('consumer groups: who reads, how far, and from where');
+  const groups = program.command('groups').description('manage consumer groups: members, offsets and lag');
   groups
     .command('list')
-    .description('list the groups that there are')
+    .description('list consumer groups')
     .option(
       '--state <states>',
-      'only groups in these states, with commas between: Empty, Assigning, Reconciling, Stable',
+      'only groups in these comma-separated states: Empty, Assigning, Reconciling, Stable',
       repeatable(groupStates),
     )
     .action(run(async () => (await actions()).listGroups));
   groups
     .command('describe')
-    .description('show offsets and lag of groups, or their members, or their state')
+    .description('show the offsets and lag, members or state of groups')
     .argument('[group...]')
-    .option('--all-groups', 'all groups that there are')
-    .option('--offsets', 'committed offsets, ends of logs, and lag in records and in time (default)')
-    .option('--members', 'members, and what each owns')
+    .option('--all-groups', 'all groups')
+    .option('--offsets', 'committed offsets, log end offsets, and lag in records and time (default)')
+    .option('--members', 'members and their assignments')
     .option('--state', 'coordinator, assignor, state and epochs')
     .addHelpText(
       'after',
       `
-The columns are those of kafka-consumer-groups, and LAG-TIME: the age of the first record that is not consumed.
-- means that nothing is committed, that no member owns the partition, or that its leader did not answer. An "away" member
-is a static one that has stopped.`,
+The columns are those of kafka-consumer-groups, plus LAG-TIME: the age of the first unconsumed record.
+- means that nothing is committed, that no member owns the partition, or that its leader did not respond. An "away" member
+is a static member that has stopped.`,
     )
     .action(run(async () => (await actions()).describeGroups));
   groups
     .command('explain')
-    .description('say in words whether groups keep up, and if not, why and what to do')
+    .description('diagnose whether groups are keeping up, and if not, why and what to do')
     .argument('[group...]')
-    .option('--all-groups', 'all groups that there are')
-    .option('--watch-ms <ms>', 'how long to watch a group that is behind', wholeNumber(1), 6_000)
+    .option('--all-groups', 'all groups')
+    .option('--watch-ms <ms>', 'how long to observe a lagging group', wholeNumber(1), 6_000)
     .action(run(async () => (await import('../actions/groups-explain.js')).explainGroups));
   groups
     .command('delete')
-    .description('forget groups without members, and what they have committed')
+    .description('delete empty groups and their committed offsets')
     .argument('[group...]')
-    .option('--all-groups', 'all groups that there are')
+    .option('--all-groups', 'all groups')
     .addOption(yes())
     .action(run(async () => (await actions()).deleteGroups));
   groups
     .command('delete-offsets')
-    .description('forget what a group has committed of topics that none of its members subscribes to')
+    .description("delete a group's committed offsets for topics that none of its members subscribes to")
     .argument('<group>')
     .requiredOption(
       '-t, --topic <name[:partitions]>',
@@ -61,26 +62,27 @@ is a static one that has stopped.`,
   addReset(groups, run);
   groups
     .command('watch')
-    .description('show lag live: a table on a terminal, else a line for each group and look; Ctrl-C ends it')
+    .description('monitor lag: a live table on a terminal, otherwise a line per group and refresh; Ctrl-C exits')
     .argument('[group...]')
-    .option('--all-groups', 'all groups, those that come later included')
-    .option('--interval-ms <ms>', 'how often to look', wholeNumber(1), 1000)
-    .option('--looks <n>', 'end after so many looks', wholeNumber(1))
+    .option('--all-groups', 'all groups, including those created later')
+    .option('--interval-ms <ms>', 'refresh interval', wholeNumber(1), 1000)
+    .option('--count <n>', 'exit after this many refreshes', wholeNumber(1))
+    .addOption(new Option('--looks <n>', 'alias of --count').argParser(wholeNumber(1)).hideHelp())
     .action(run(async () => (await import('../actions/groups-watch.js')).watchGroups));
 }
 
 function addReset(groups: Command, run: Run): void {
   groups
     .command('reset-offsets')
-    .description('set committed offsets of groups without members; shows what would change unless --execute is given')
+    .description('reset the committed offsets of empty groups; a dry run unless --execute is given')
     .argument('[group...]')
-    .option('--all-groups', 'all groups that there are')
+    .option('--all-groups', 'all groups')
     .option(
       '-t, --topic <name[:partitions]>',
       'a topic, or some of its partitions: clicks:0,2; may be repeated',
       gatherTopics,
     )
-    .option('--all-topics', 'everything that the group has committed')
+    .option('--all-topics', 'all topics for which the group has committed offsets')
     .option('--to-earliest', 'to the start of the log')
     .option('--to-latest', 'to the end of the log')
     .option('--to-offset <offset>', 'to this offset', wholeNumber(0))
@@ -89,12 +91,12 @@ function addReset(groups: Command, run: Run): void {
       'to the first record at or after 2026-07-01T12:00:00.000 (UTC unless it has a zone)',
       dateTime,
     )
-    .option('--by-duration <duration>', 'to the first record at or after so long ago: P7D, PT1H30M', duration)
-    .option('--shift-by <n>', 'forward by so many offsets, or back: -10', wholeNumber(Number.MIN_SAFE_INTEGER))
-    .option('--to-current', 'to where it is: with --export, a backup')
-    .option('--from-file <file>', 'to the offsets of a CSV file, as --export prints it; - reads standard input')
+    .option('--by-duration <duration>', 'to the first record at or after this long ago: P7D, PT1H30M', duration)
+    .option('--shift-by <n>', 'forward by N offsets, or back if negative: -10', wholeNumber(Number.MIN_SAFE_INTEGER))
+    .option('--to-current', 'to the current offsets; use with --export for a backup')
+    .option('--from-file <file>', 'to the offsets in a CSV file, as printed by --export; - reads standard input')
     .option('--dry-run', 'change nothing (the default)')
-    .option('--execute', 'do it')
+    .option('--execute', 'apply the changes')
     .option('--export', 'print the new offsets as CSV')
     .action(run(async () => (await import('../actions/groups-reset.js')).resetOffsets));
 }

@@ -7,22 +7,22 @@ import type { Run } from './run.js';
 export function addLeaderElectionCommand(program: Command, run: Run): void {
   program
     .command('leader-election')
-    .description('give leaderships back to preferred leaders, or let a replica lead that may miss records')
+    .description('trigger a preferred leader election, or an unclean election that may lose records')
     .addOption(
       new Option(
         '--type <type>',
-        'preferred: the first replica, if it is in sync; unclean: any replica, where there is no leader',
+        'preferred: the first replica, if it is in sync; unclean: any replica, for partitions without a leader',
       )
         .choices(['preferred', 'unclean'])
         .makeOptionMandatory(),
     )
-    .option('-t, --topic <name>', 'of this topic')
-    .option('--partition <n>', 'only of this partition; may be repeated', gatherNumbers)
-    .option('--all', 'of all topics')
+    .option('-t, --topic <name>', 'partitions of this topic')
+    .option('--partition <n>', 'only this partition; may be repeated', gatherNumbers)
+    .option('--all', 'partitions of all topics')
     .addOption(
       new Option(
         '--from-file <file>',
-        'of the partitions in a file of kafka-leader-election; - reads standard input',
+        'partitions listed in a kafka-leader-election file; - reads standard input',
       ).conflicts(['topic', 'partition', 'all']),
     )
     .addOption(yes())

@@ -8,26 +8,26 @@ const actions = () => import('../actions/log-dirs.js');
 export function addLogDirsCommands(program: Command, run: Run): void {
   const logDirs = program
     .command('log-dirs')
-    .description('directories in which brokers keep logs: how full they are, and what is in them');
+    .description("show the usage and contents of brokers' log directories, and move logs between them");
   logDirs
     .command('list')
-    .description('list the directories of brokers, with what is free on their disks')
-    .option('--brokers <ids>', 'of these brokers, separated by commas (default: all)', repeatable(brokerIds))
+    .description('list log directories and their free disk space')
+    .option('--brokers <ids>', 'comma-separated broker ids (default: all)', repeatable(brokerIds))
     .action(run(async () => (await actions()).list));
   logDirs
     .command('describe')
-    .description('list the logs in them, the largest first')
-    .argument('[topic...]', 'of these topics (default: all)')
-    .option('--brokers <ids>', 'of these brokers, separated by commas (default: all)', repeatable(brokerIds))
+    .description('list the logs in each directory, largest first')
+    .argument('[topic...]', 'only these topics (default: all)')
+    .option('--brokers <ids>', 'comma-separated broker ids (default: all)', repeatable(brokerIds))
     .action(run(async () => (await actions()).describe));
   logDirs
     .command('move')
-    .description('move a log to another directory of its broker, while it is used')
-    .argument('<topic>', 'its topic')
-    .argument('<partition>', 'its partition', partitionNumber)
+    .description('move a log to another directory on the same broker while it stays online')
+    .argument('<topic>', 'the topic')
+    .argument('<partition>', 'the partition', partitionNumber)
     .argument('<directory>', "one of the broker's log.dirs")
-    .requiredOption('--broker <id>', 'which of its replicas', nodeId)
-    .option('--no-wait', 'begin, and end')
-    .option('--interval-ms <ms>', 'how often to look how far it is', wholeNumber(1), 500)
+    .requiredOption('--broker <id>', 'the broker whose replica is moved', nodeId)
+    .option('--no-wait', 'start the move and exit')
+    .option('--interval-ms <ms>', 'interval between progress checks', wholeNumber(1), 500)
     .action(run(async () => (await actions()).move));
 }

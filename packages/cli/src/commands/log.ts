@@ -4,19 +4,19 @@ import { encryptionKeys, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addLogCommands(program: Command, run: Run): void {
-  const log = program.command('log').description('look at the logs of a node on disk');
+  const log = program.command('log').description("inspect a node's logs on disk");
   log
     .command('dump')
     .description(
-      'read the log of a partition, or the metadata log, that no node has open; check every CRC, and print its batches',
+      'print the batches of a partition log or metadata log and verify every CRC; no node may have it open',
     )
     .argument('<directory>', "a partition's directory, or DATA-DIR/controller")
     .option(
       '--records',
-      'print the records of each batch too; those of internal topics and of the metadata log as JSON',
+      "also print each batch's records, as JSON for internal topics and the metadata log",
     )
-    .option('--offset <n>', 'print a partition’s batches from this offset on; all are checked', wholeNumber(0))
-    .option('-n, --max-batches <n>', 'print so many of them', wholeNumber(1))
+    .option('--offset <n>', 'print a partition’s batches from this offset; all batches are still verified', wholeNumber(0))
+    .option('-n, --max-batches <n>', 'maximum number of batches to print', wholeNumber(1))
     .addOption(encryptionKeys())
     .action(run(async () => (await import('../actions/log-dump.js')).dump));
 }

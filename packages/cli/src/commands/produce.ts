@@ -9,15 +9,15 @@ export const COMPRESSION_CHOICES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as 
 /** Options of everything that produces. */
 export function addProducerOptions(command: Command): Command {
   return command
-    .option('--acks <all|1|0>', 'whose acknowledgement to wait for', acks, 'all' as const)
+    .option('--acks <all|1|0>', 'acknowledgements to wait for', acks, 'all' as const)
     .addOption(
-      new Option('--compression <type>', 'compression of batches').choices([...COMPRESSION_CHOICES]).default('none'),
+      new Option('--compression <type>', 'compression codec for batches').choices([...COMPRESSION_CHOICES]).default('none'),
     )
-    .option('--linger-ms <ms>', 'how long a record waits for others to share its batch (default: 5)', wholeNumber(0))
-    .option('--batch-size <bytes>', 'a batch is sent when it has this size', wholeNumber(1), 65_536)
-    .option('--max-request-size <bytes>', 'the largest record or request', wholeNumber(1), 1_048_576)
-    .option('--buffer-memory <bytes>', 'records waiting to be sent and acknowledged', wholeNumber(1), 33_554_432)
-    .option('--no-idempotence', 'allow retries to write duplicates; nothing is remembered of this producer');
+    .option('--linger-ms <ms>', 'how long to wait for more records to fill a batch (default: 5)', wholeNumber(0))
+    .option('--batch-size <bytes>', 'size at which a batch is sent', wholeNumber(1), 65_536)
+    .option('--max-request-size <bytes>', 'maximum size of a record or request', wholeNumber(1), 1_048_576)
+    .option('--buffer-memory <bytes>', 'memory for records that are not yet sent or acknowledged', wholeNumber(1), 33_554_432)
+    .option('--no-idempotence', 'disable idempotence: brokers keep no producer state, and retries may write duplicates');
 }
 
 export function addProduceCommand(program: Command, run: Run): void {
@@ -25,9 +25,9 @@ export function addProduceCommand(program: Command, run: Run): void {
     .command('produce')
     .description('append the lines, CSV rows or JSON array elements on standard input to a topic')
     .argument('<topic>')
-    .option('-p, --partition <n>', 'the partition of every record', wholeNumber(0, 2 ** 31 - 1))
+    .option('-p, --partition <n>', 'write all records to this partition', wholeNumber(0, 2 ** 31 - 1))
     .addOption(
-      new Option('-k, --key-separator <text>', 'what stands between key and value of a line; \\t is a tab').conflicts(
+      new Option('-k, --key-separator <text>', 'separator between key and value in each line; \\t is a tab').conflicts(
         'format',
       ),
     )
@@ -55,21 +55,21 @@ export function addProduceCommand(program: Command, run: Run): void {
       "CSV: columns that are never converted to numbers; '*' is all",
       repeatable(columnNames),
     )
-    .option('--null-marker <text>', 'a key, value or header that is this text is null: a tombstone is a null value')
-    .option('-H, --header <key=value>', 'a header of every record; may be repeated', gatherHeaders)
+    .option('--null-marker <text>', 'treat a key, value or header equal to this text as null; a null value is a tombstone')
+    .option('-H, --header <key=value>', 'add a header to every record; may be repeated', gatherHeaders)
     .option(
       '--expect-last-offset <n>',
-      'append all lines together, if this is the last offset of the first one’s key; -1: it has none',
+      'append all lines atomically if this is the last offset of the first line’s key; -1 if the key must be new',
       wholeNumber(-1),
     )
-    .option('--expect-end-offset <n>', 'append all lines together, if the partition ends here', wholeNumber(0))
-    .option('--value-schema <subject>', 'values are JSON, and written by the latest schema of this subject')
-    .option('--key-schema <subject>', 'the same for keys')
-    .option('--message <name>', 'of a Protobuf schema with several: what the values are (default: the first one)')
-    .option('--repartition', 'choose partitions by key, whatever the input says')
+    .option('--expect-end-offset <n>', "append all lines atomically if this is the partition's end offset", wholeNumber(0))
+    .option('--value-schema <subject>', 'encode JSON values with the latest schema of this subject')
+    .option('--key-schema <subject>', 'encode JSON keys with the latest schema of this subject')
+    .option('--message <name>', 'message type of the values, if the Protobuf schema has several (default: the first one)')
+    .option('--repartition', 'choose partitions by key, ignoring partitions in the input')
     .option(
       '--encoding <name>',
-      'auto: UTF-8 and UTF-16 by their byte order mark, else bytes; binary: always bytes; or of text, as windows-1252',
+      'auto: detect UTF-8 and UTF-16 by byte order mark, otherwise raw bytes; binary: always raw bytes; or an encoding such as windows-1252',
       'auto',
     )
     .addHelpText(

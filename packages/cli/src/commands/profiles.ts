@@ -7,21 +7,21 @@ const actions = () => import('../actions/profiles.js');
 export function addProfilesCommands(program: Command, run: Run): void {
   const profiles = program
     .command('profiles')
-    .description('clusters under a name, for --profile: list, show and make them');
+    .description('list, show and create named connection profiles for --profile');
   profiles
     .command('list', { isDefault: true })
-    .description('list profiles, with where they lead')
+    .description('list profiles and their addresses')
     .action(run(async () => (await actions()).list));
   profiles
     .command('show')
-    .description('show what a profile sets, without its secrets')
+    .description("show a profile's settings, without secrets")
     .argument('<name>')
     .action(run(async () => (await actions()).show));
   profiles
     .command('set')
-    .description('make a profile: bootstrap.servers=host:port, client.id=name')
+    .description('create a profile: bootstrap.servers=host:port, client.id=name')
     .argument('<name>')
-    .argument('<key=value...>', 'keys of clients')
-    .option('--replace', 'also where there is one of this name')
+    .argument('<key=value...>', 'client configuration keys')
+    .option('--replace', 'overwrite an existing profile with this name')
     .action(run(async () => (await actions()).set));
 }

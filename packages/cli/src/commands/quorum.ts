@@ -6,38 +6,38 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/quorum.js');
 
 export function addQuorumCommands(program: Command, run: Run): void {
-  const quorum = program.command('quorum').description('look at the quorum of the controllers, and change it');
+  const quorum = program.command('quorum').description('inspect and change the controller quorum');
   quorum
     .command('describe')
-    .description('show who leads, who votes, and how far each controller is')
-    .option('--status', 'only the quorum as a whole')
-    .option('--replication', 'only how far each controller is')
+    .description("show the leader, the voters and each controller's replication progress")
+    .option('--status', 'only the quorum summary')
+    .option('--replication', 'only the replication progress of each controller')
     .action(run(async () => (await actions()).describeQuorum));
   timed(
     quorum
       .command('add-voter')
-      .description('make a voter of a controller that runs as an observer')
-      .argument('<controller>', 'its node id', nodeId)
-      .option('--directory-id <id>', 'its directory id (default: that of the observer of this id)')
-      .option('--address <host:port>', 'where the other controllers reach it (default: where it says itself)'),
+      .description('promote an observer controller to a voter')
+      .argument('<controller>', 'the node id', nodeId)
+      .option('--directory-id <id>', 'the directory id (default: that of the observer with this node id)')
+      .option('--address <host:port>', 'the address at which other controllers reach it (default: its advertised address)'),
   ).action(run(async () => (await actions()).addVoter));
   timed(
     quorum
       .command('remove-voter')
-      .description("take a controller's vote away")
-      .argument('<controller>', 'its node id', nodeId)
-      .option('--directory-id <id>', 'its directory id (default: that of the voter of this id)'),
+      .description('remove a controller from the voters')
+      .argument('<controller>', 'the node id', nodeId)
+      .option('--directory-id <id>', 'the directory id (default: that of the voter with this node id)'),
   ).action(run(async () => (await actions()).removeVoter));
   timed(
     quorum
       .command('transfer-leader')
-      .description('hand the lead to another controller')
-      .argument('[controller]', 'its node id (default: the one that is furthest)', nodeId),
+      .description('transfer leadership to another controller')
+      .argument('[controller]', 'node id of the new leader (default: the most up-to-date voter)', nodeId),
   ).action(run(async () => (await actions()).transferLeader));
   quorum
     .command('shell')
-    .description('walk through the metadata of a controller that is stopped: ls, cd, cat, tree, find')
-    .argument('[command...]', 'one command, such as cat /image/topics/byName/clicks; without it, lines are read')
+    .description('browse the metadata of a stopped controller: ls, cd, cat, tree, find')
+    .argument('[command...]', 'a command, such as cat /image/topics/byName/clicks; if omitted, commands are read from standard input')
     .option('-d, --directory <directory>', "the controller's data directory", './data')
     .addOption(encryptionKeys())
     .addHelpText('after', SHELL_HELP)
@@ -45,13 +45,13 @@ export function addQuorumCommands(program: Command, run: Run): void {
 }
 
 function timed(command: Command): Command {
-  return command.option('--timeout-ms <ms>', 'how long it may take', wholeNumber(1), 60_000);
+  return command.option('--timeout-ms <ms>', 'timeout for the operation', wholeNumber(1), 60_000);
 }
 
 const SHELL_HELP = `
 Examples:
-  barnabas quorum shell                                       asks for commands; "help" lists them
+  barnabas quorum shell                                       interactive; "help" lists the commands
   barnabas quorum shell ls /image/topics/byName
   barnabas quorum shell 'find /image/topics/byName -name *.orders'
-  barnabas quorum shell --json cat /image/configs             all that is set, as JSON
+  barnabas quorum shell --json cat /image/configs             all configuration, as JSON
 `;

@@ -6,52 +6,52 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/reassign.js');
 
 export function addReassignCommands(program: Command, run: Run): void {
-  const reassign = program.command('reassign').description('move replicas of partitions between brokers');
+  const reassign = program.command('reassign').description('move partition replicas between brokers');
   reassign
     .command('generate')
-    .description('print a plan: replicas even over brokers, spread over racks, as few moved as possible')
-    .option('-t, --topic <name>', 'a topic to plan for; may be repeated (default: all)', gather)
+    .description('print a plan that balances replicas over brokers and racks with as few moves as possible')
+    .option('-t, --topic <name>', 'a topic to include; may be repeated (default: all)', gather)
     .option(
       '--brokers <ids>',
-      'the brokers to use, with commas between (default: all that are not decommissioned)',
+      'comma-separated ids of the target brokers (default: all that are not decommissioned)',
       repeatable(brokerIds),
     )
     .option(
       '-r, --replication-factor <n>',
-      'replicas of each partition (default: as many as it has)',
+      'replicas per partition (default: unchanged)',
       wholeNumber(1, 32_767),
     )
-    .option('--backup <file>', 'write where replicas are now as a plan too, for going back')
+    .option('--backup <file>', 'also write the current assignment as a rollback plan')
     .action(run(async () => (await actions()).generate));
-  planned(reassign.command('execute').description('begin the moves of a plan'))
+  planned(reassign.command('execute').description('start the reassignments in a plan'))
     .option(
       '--throttle <bytes>',
-      'bytes a second that each broker may copy for it; verify removes the limit',
+      'replication limit per broker in bytes per second; verify removes it',
       wholeNumber(1),
     )
-    .option('--additional', 'also while other moves are under way; of the same plan, to change its throttle')
-    .option('--forbid-replication-factor-change', 'refuse a plan that changes the number of replicas')
+    .option('--additional', 'run even if other reassignments are in progress; with the same plan, change its throttle')
+    .option('--forbid-replication-factor-change', 'reject a plan that changes the number of replicas')
     .action(run(async () => (await actions()).execute));
   planned(
-    reassign.command('verify').description('say how far a plan is, and remove its throttle when it is done'),
+    reassign.command('verify').description("show a plan's progress, and remove its throttle when it is complete"),
   ).action(run(async () => (await actions()).verify));
   reassign
     .command('cancel')
-    .description('take back moves that are not done')
-    .option('--plan <file>', 'those of a plan; - reads standard input')
-    .option('--all', 'all that are under way')
-    .option('--preserve-throttles', 'leave throttles as they are')
+    .description('cancel reassignments in progress')
+    .option('--plan <file>', 'cancel those in this plan; - reads standard input')
+    .option('--all', 'cancel all reassignments in progress')
+    .option('--preserve-throttles', 'keep the throttles')
     .action(run(async () => (await actions()).cancel));
   reassign
     .command('list')
-    .description('list the moves under way')
+    .description('list reassignments in progress')
     .action(run(async () => (await actions()).list));
 }
 
 function planned(command: Command): Command {
   return command
-    .requiredOption('--plan <file>', 'the plan, as generate prints it; - reads standard input')
-    .option('--wait', 'until nothing of the plan moves any more, with a progress bar on a terminal')
-    .option('--interval-ms <ms>', 'how often to look with --wait', wholeNumber(1), 500)
-    .option('--preserve-throttles', 'leave throttles as they are');
+    .requiredOption('--plan <file>', 'the plan, as printed by generate; - reads standard input')
+    .option('--wait', "wait until the plan's reassignments finish, with a progress bar on a terminal")
+    .option('--interval-ms <ms>', 'polling interval for --wait', wholeNumber(1), 500)
+    .option('--preserve-throttles', 'keep the throttles');
 }

@@ -9,13 +9,13 @@ const actions = () => import('../actions/schemas.js');
 export function addSchemasCommands(program: Command, run: Run): void {
   const schemas = program
     .command('schemas')
-    .description('schemas of records, which say what the topics’ readers can rely on');
+    .description('manage record schemas in the schema registry');
   const withSchema = (command: Command): Command =>
     command
       .argument('<subject>', 'TOPIC-value or TOPIC-key; other names are allowed')
-      .argument('<file>', 'with the schema; - is standard input')
+      .argument('<file>', 'the schema file; - is standard input')
       .addOption(
-        new Option('-t, --type <type>', 'what it is written in (default: as the file’s name says, else avro)').choices([
+        new Option('-t, --type <type>', 'schema type (default: from the file extension, otherwise avro)').choices([
           'avro',
           'json',
           'protobuf',
@@ -23,43 +23,43 @@ export function addSchemasCommands(program: Command, run: Run): void {
       )
       .option(
         '-r, --reference <name=subject[:version]>',
-        'another schema that it uses, by the name that it calls it; may be repeated',
+        'a referenced schema, under the name that this schema uses for it; may be repeated',
         gather,
       );
   schemas
     .command('list')
     .description('list subjects and their versions')
-    .argument('[prefix]', 'how they begin')
-    .option('--deleted', 'also what is deleted, but not for good')
+    .argument('[prefix]', 'only subjects with this prefix')
+    .option('--deleted', 'include soft-deleted subjects and versions')
     .action(run(async () => (await actions()).list));
   withSchema(schemas.command('register'))
-    .description('make a schema the latest version of a subject')
+    .description('register a schema as the latest version of a subject')
     .action(run(async () => (await actions()).register));
   withSchema(schemas.command('check'))
-    .description('tell whether a schema could be registered; ends with 1 if not')
+    .description('check whether a schema could be registered; exits with status 1 if not')
     .action(run(async () => (await actions()).check));
   schemas
     .command('get')
     .description('print a schema')
     .argument('<subject or id>')
-    .argument('[version]', 'of the subject (default: the latest)', wholeNumber(1))
+    .argument('[version]', 'version of the subject (default: the latest)', wholeNumber(1))
     .action(run(async () => (await actions()).get));
   schemas
     .command('delete')
-    .description('delete a version, or a whole subject; its records can still be read')
+    .description('soft-delete a version or a whole subject; its records remain readable')
     .argument('<subject>')
-    .argument('[version]', 'this one alone', wholeNumber(1))
-    .option('--permanent', 'for good, what is deleted already: records with its id cannot be read any more')
+    .argument('[version]', 'delete only this version', wholeNumber(1))
+    .option('--permanent', 'permanently delete what is already soft-deleted; records with its id become unreadable')
     .addOption(yes())
     .action(run(async () => (await actions()).remove));
   schemas
     .command('config')
-    .description('show or change by what new versions are judged')
-    .argument('[subject]', 'default: all subjects without settings of their own')
+    .description('show or change the compatibility level and mode')
+    .argument('[subject]', 'the subject (default: the global settings)')
     .option(
       '-c, --compatibility <level>',
-      'backward, forward, full, each also with _transitive, or none; "default": as all have it',
+      'backward, forward, full, each also with _transitive, or none; "default" uses the global level',
     )
-    .option('-m, --mode <mode>', 'readwrite, readonly or import; "default": as all have it')
+    .option('-m, --mode <mode>', 'readwrite, readonly or import; "default" uses the global mode')
     .action(run(async () => (await actions()).config));
 }

@@ -6,12 +6,12 @@ import type { Run } from './run.js';
 export function addSqlCommand(program: Command, run: Run): void {
   program
     .command('sql')
-    .description('query topics with SQL, and keep streams and tables up to date; without a statement it asks for them')
-    .argument('[statement...]', "such as 'SELECT page, count(*) FROM clicks GROUP BY page'; several end with ; each")
-    .option('-f, --file <file>', 'run the statements of a file; - is standard input')
+    .description('query topics with SQL and maintain streams and tables; without a statement, start an interactive shell')
+    .argument('[statement...]', "such as 'SELECT page, count(*) FROM clicks GROUP BY page'; end each of several statements with ;")
+    .option('-f, --file <file>', 'run the statements in a file; - is standard input')
     .addOption(
       new Option('--format <format>', 'output format (default: table)').choices(['table', 'csv', 'tsv', 'json']),
     )
-    .option('--from-beginning', 'EMIT CHANGES begins with what is there already')
+    .option('--from-beginning', 'start EMIT CHANGES queries with the existing records')
     .action(run(async () => (await import('../actions/sql.js')).sql));
 }

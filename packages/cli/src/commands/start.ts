@@ -13,13 +13,13 @@ export function addStartCommand(program: Command, run: Run): void {
         gather,
       ),
     )
-    .option('-c, --config <file>', 'configuration in YAML; environment and flags win over it')
-    .option('-d, --data-dir <directory>', 'where everything is kept', './data')
+    .option('-c, --config <file>', 'YAML configuration file; environment variables and flags override it')
+    .option('-d, --data-dir <directory>', 'the data directory', './data')
     .option('--host <address>', 'the address to listen on (default: 127.0.0.1)')
-    .option('--port <n>', "the gateway's gRPC port; 0 for a free one (default: 7600)", port)
+    .option('--port <n>', "the gateway's gRPC port; 0 picks a free port (default: 7600)", port)
     .option(
       '--http-port <n>',
-      'the port of /metrics, /healthz and /readyz (default: 7680; a broker alone 7780, a controller alone 7880)',
+      'port for /metrics, /healthz and /readyz (default: 7680; 7780 for a broker only, 7880 for a controller only)',
       port,
     )
     .option('--broker-port <n>', "the broker's gRPC port (default: 7700)", port)
@@ -28,13 +28,13 @@ export function addStartCommand(program: Command, run: Run): void {
       'serve Kafka clients without TLS or authentication on this port, such as 9092; further brokers use the next ports (default: off)',
       port,
     )
-    .option('--brokers <n>', 'how many brokers to run, a process for each; auto: as many as processors (default: 1)')
+    .option('--brokers <n>', 'number of brokers, each in its own process; auto starts one per CPU core (default: 1)')
     .option('--controller-port <n>', "the controller's gRPC port (default: 7800)", port)
     .option('--node-id <n>', "this node's id (default: 1)", wholeNumber(0, 2 ** 31 - 1))
-    .option('--cluster-id <id>', 'the cluster this node belongs to (default: made at the first start)')
+    .option('--cluster-id <id>', 'the cluster this node belongs to (default: generated on first start)')
     .option('--set <key=value>', 'any configuration key; may be repeated', gather)
     .addOption(
-      new Option('--log-level <level>', 'what to log on standard error (default: info, on a terminal warn)').choices([
+      new Option('--log-level <level>', 'minimum level logged to standard error (default: info, or warn on a terminal)').choices([
         'debug',
         'info',
         'warn',
@@ -42,10 +42,11 @@ export function addStartCommand(program: Command, run: Run): void {
         'silent',
       ]),
     )
-    .option('--grace-ms <ms>', 'how long a stop may take', wholeNumber(0), 30_000)
+    .option('--grace-ms <ms>', 'time allowed for a graceful shutdown', wholeNumber(0), 30_000)
     .option(
       '--drain-ms <ms>',
-      'how much of that the node serves on, not ready, until load balancers leave it out',
+      'part of the grace period in which the node keeps serving but reports not ready, so that load balancers ' +
+      'remove it',
       wholeNumber(0),
       0,
     )

@@ -6,47 +6,47 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/tenants.js');
 
 export function addTenantsCommands(program: Command, run: Run): void {
-  const tenants = program.command('tenants').description('teams that share the cluster, each with names of its own');
+  const tenants = program.command('tenants').description('manage tenants: teams that share the cluster, each with its own name prefix');
   const withLimits = (command: Command): Command =>
     takesBoth(command, 'set')
-      .option('--max-topics <n>', 'topics that it may have', wholeNumber(0))
-      .option('--max-partitions <n>', 'partitions that its topics may have together', wholeNumber(0))
+      .option('--max-topics <n>', 'maximum number of topics', wholeNumber(0))
+      .option('--max-partitions <n>', 'maximum total number of partitions', wholeNumber(0))
       .option(
         '--max-stored-bytes <n>',
-        'bytes that its topics may store together, replicas not counted',
+        'maximum total bytes stored, not counting replicas',
         wholeNumber(0),
       )
       .option(
         '--set <key=value>',
-        'a quota that its users share, such as producer_byte_rate; may be repeated',
+        "a quota shared by the tenant's users, such as producer_byte_rate; may be repeated",
         setting,
       );
   withLimits(
     tenants
       .command('create <name>')
-      .description('let users do everything with topics, groups and transactional ids below a prefix')
-      .option('--prefix <text>', 'how these names begin (default: the name and a dot)')
+      .description('create a tenant, whose users have full access to topics, groups and transactional ids with its prefix')
+      .option('--prefix <text>', 'the name prefix (default: the tenant name and a dot)')
       .option('--user <name>', 'a user of the tenant; may be repeated', gather),
   ).action(run(async () => (await actions()).create));
   withLimits(
     tenants
       .command('alter <name>')
       .description('change users, limits and quotas')
-      .option('--add-user <name>', 'a user that joins; may be repeated', gather)
-      .option('--remove-user <name>', 'a user that leaves; may be repeated', gather),
+      .option('--add-user <name>', 'add a user; may be repeated', gather)
+      .option('--remove-user <name>', 'remove a user; may be repeated', gather),
   )
-    .option('--delete <key>', 'no longer set, such as max.topics; may be repeated', gather)
+    .option('--delete <key>', 'remove a setting, such as max.topics; may be repeated', gather)
     .action(run(async () => (await actions()).alter));
   tenants
     .command('list')
-    .description('list tenants with what they have, store, write and read')
+    .description('list tenants with their resources, storage and traffic')
     .action(run(async () => (await actions()).list));
   tenants
     .command('describe <name>')
-    .description('show what a tenant may do and have, and what it uses of that')
+    .description("show a tenant's permissions, limits and usage")
     .action(run(async () => (await actions()).describe));
   tenants
     .command('delete <name>')
-    .description('take the rights, limits and quotas away; topics and users stay')
+    .description("delete a tenant's permissions, limits and quotas; its topics and users are kept")
     .action(run(async () => (await actions()).remove));
 }

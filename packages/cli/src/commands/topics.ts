@@ -30,23 +30,23 @@ export function addTopicsCommands(program: Command, run: Run): void {
     )
     .option(
       '-r, --replication-factor <n>',
-      "replicas of each partition (default: the cluster's default.replication.factor)",
+      "replicas per partition (default: the cluster's default.replication.factor)",
       wholeNumber(1, 32_767),
     )
     .addOption(
       new Option(
         '--replica-assignment <list>',
-        'brokers of each partition, the preferred leader first: 1:2,2:3 makes two partitions with two replicas',
+        'brokers for each partition, preferred leader first: 1:2,2:3 creates two partitions with two replicas each',
       )
         .argParser(replicaAssignment)
         .conflicts(['partitions', 'replicationFactor']),
     )
     .option(
       '-c, --config <key=value>',
-      'a configuration of the topic, such as retention.ms=7d or retention.bytes=10GB; may be repeated',
+      'a topic configuration key, such as retention.ms=7d or retention.bytes=10GB; may be repeated',
       setting,
     )
-    .option('--if-not-exists', 'a topic that exists already is no error')
+    .option('--if-not-exists', 'succeed if the topic already exists')
     .action(run(async () => (await actions()).createTopics));
   topics
     .command('list')
@@ -58,51 +58,51 @@ export function addTopicsCommands(program: Command, run: Run): void {
     .command('describe')
     .description('show partitions of topics: leaders, replicas, ISR, ELR, lag, offsets')
     .argument('[name...]', "all topics if none is named; 'orders.*' is a pattern")
-    .option('--topic-id <id>', 'the topic that has this id, as logs and directories name it', uuid)
-    .option('--with-overrides', 'show what is set for topics themselves, and only those that have something')
-    .option('--under-replicated', 'only partitions of which a replica is not in sync')
+    .option('--topic-id <id>', 'the topic with this id, as it appears in logs and directory names', uuid)
+    .option('--with-overrides', 'show only topics with configuration overrides, and list the overrides')
+    .option('--under-replicated', 'only partitions with an out-of-sync replica')
     .option(
       '--unavailable',
-      'only partitions that nobody can write to: no leader, or a disk that has failed or is full',
+      'only partitions that cannot be written to: no leader, or a failed or full disk',
     )
-    .option('--under-min-isr', 'only partitions with fewer replicas in sync than min.insync.replicas')
-    .option('--at-min-isr', 'only partitions with just min.insync.replicas in sync')
+    .option('--under-min-isr', 'only partitions with fewer in-sync replicas than min.insync.replicas')
+    .option('--at-min-isr', 'only partitions with exactly min.insync.replicas in-sync replicas')
     .addHelpText(
       'after',
       `
-+ and - mark replicas that a reassignment adds and removes. LAG is that of the replica furthest behind. ? means that the
-leader did not answer.`,
++ and - mark replicas that a reassignment adds and removes. LAG is the largest replica lag. ? means that the leader
+did not respond.`,
     )
     .action(run(async () => (await import('../actions/topics-describe.js')).describeTopics));
   topics
     .command('offsets')
-    .description('print TOPIC:PARTITION:OFFSET for each partition: its end, its beginning, or where a time begins')
+    .description('print TOPIC:PARTITION:OFFSET for each partition: the latest offset, the earliest, or the offset at a time')
     .argument(
       '[topic...]',
-      "topics, or some partitions of one: clicks:0,2; 'orders.*' is a pattern (default: all topics)",
+      "topics, or partitions of a topic: clicks:0,2; 'orders.*' is a pattern (default: all topics)",
     )
     .option(
       '--time <time>',
-      'latest, earliest, max-timestamp (the record with the highest), or a time as for consume --since',
+      'latest, earliest, max-timestamp (the record with the highest timestamp), or a time as for consume --since',
       offsetTime,
       'latest' as const,
     )
     .addHelpText(
       'after',
       `
-Of topics with remote.storage.enable, --time also takes
+For topics with remote.storage.enable, --time also accepts:
   earliest-local           the first offset on the leader's disk
-  latest-tiered            the last offset in the remote store
-  earliest-pending-upload  the first offset that is yet to be copied there
-Nothing stands for an offset that there is not. -1 to -6 mean what they mean to kafka-get-offsets.`,
+  latest-tiered            the last offset in remote storage
+  earliest-pending-upload  the first offset not yet copied to remote storage
+The field is empty if there is no such offset. -1 to -6 have the same meaning as in kafka-get-offsets.`,
     )
     .action(run(async () => (await import('../actions/topics-offsets.js')).topicOffsets));
   topics
     .command('verify-replicas')
-    .description('compare what the replicas of partitions hold, by checksum, up to the high watermark')
+    .description('compare the replicas of partitions by checksum, up to the high watermark')
     .argument('[name...]', "all topics if none is named; 'orders.*' is a pattern")
     .option('--since <time>', 'only from the first record at or after this time; times as for consume', momentFlag)
-    .option('--timeout-ms <ms>', 'a replica that sends nothing for this long is behind', wholeNumber(1), 5000)
+    .option('--timeout-ms <ms>', 'report a replica as behind if it sends nothing for this long', wholeNumber(1), 5000)
     .addHelpText(
       'after',
       `
@@ -112,15 +112,16 @@ if a replica differs, is behind, or cannot be read.`,
     )
     .action(run(async () => (await import('../actions/topics-verify-replicas.js')).verifyReplicas));
   takesBoth(topics.command('copy'), 'config')
-    .description('make a topic with the partitions, the configuration and all records of another one')
+    .description("copy a topic's partitions, configuration and records to a new topic")
     .argument('<from>')
     .argument('<to>', 'the new topic')
-    .option('-c, --config <key=value>', 'another configuration than that of the first; may be repeated', setting)
-    .option('--since <time>', 'only records from then on; times as for consume', momentFlag)
+    .option('-c, --config <key=value>', 'override a configuration key of the source topic; may be repeated', setting)
+    .option('--since <time>', 'copy only records from this time on; times as for consume', momentFlag)
     .addHelpText(
       'after',
       `
-Records keep their keys, headers, times and partitions, and get new offsets. What comes while it copies is left out.`,
+Records keep their keys, headers, timestamps and partitions, but get new offsets. Records written during the copy are
+not included.`,
     )
     .action(run(async () => (await import('../actions/topics-copy.js')).copyTopic));
   takesBoth(topics.command('alter'), 'config')
@@ -129,41 +130,41 @@ Records keep their keys, headers, times and partitions, and get new offsets. Wha
     .option('-p, --partitions <n>', 'the new number of partitions; it can only grow', wholeNumber(1, 2 ** 31 - 1))
     .option(
       '--replica-assignment <list>',
-      'with --partitions: brokers of each new partition, or of each there will be, the preferred leader first: 1:2,2:3',
+      'with --partitions: brokers for each new partition, or for all partitions, preferred leader first: 1:2,2:3',
       replicaAssignment,
     )
     .option(
       '-c, --config <key=value>',
-      'set a configuration of the topic, such as retention.ms=7d; may be repeated',
+      'set a topic configuration key, such as retention.ms=7d; may be repeated',
       setting,
     )
-    .option('--delete-config <key>', 'give a configuration back to its default; may be repeated', gather)
+    .option('--delete-config <key>', 'reset a configuration key to its default; may be repeated', gather)
     .addOption(yes())
     .action(run(async () => (await actions()).alterTopic));
   topics
     .command('delete')
-    .description('delete topics with their records')
+    .description('delete topics and their records')
     .argument('<name...>')
-    .option('--if-exists', 'a topic that does not exist is no error')
+    .option('--if-exists', 'succeed if the topic does not exist')
     .addOption(yes())
     .action(run(async () => (await actions()).deleteTopics));
   topics
     .command('delete-records')
-    .description('delete the oldest records of partitions: all before an offset, a time, or the end')
-    .argument('[topic...]', 'topics, or some partitions of one: clicks:0,2')
-    .option('--before-offset <n>', 'those before this offset, of one partition', wholeNumber(0))
+    .description('delete the oldest records of partitions, up to an offset, a time or the end')
+    .argument('[topic...]', 'topics, or partitions of a topic: clicks:0,2')
+    .option('--before-offset <n>', 'delete records before this offset in one partition', wholeNumber(0))
     .addOption(
-      new Option('--before <time>', 'those before the first record at or after this time; times as for consume --since')
+      new Option('--before <time>', 'delete records before the first one at or after this time; times as for consume --since')
         .argParser(momentFlag)
         .conflicts('beforeOffset'),
     )
-    .addOption(new Option('--all', 'all records that there are now').conflicts(['beforeOffset', 'before']))
+    .addOption(new Option('--all', 'delete all existing records').conflicts(['beforeOffset', 'before']))
     .addOption(
-      new Option('--from-file <file>', "what Kafka's kafka-delete-records takes; - reads standard input").conflicts([
+      new Option('--from-file <file>', 'a file in the format of kafka-delete-records; - reads standard input').conflicts([
         ...['beforeOffset', 'before', 'all'],
       ]),
     )
-    .option('--dry-run', 'say what would be deleted, and delete nothing')
+    .option('--dry-run', 'show what would be deleted without deleting it')
     .addOption(yes())
     .action(run(async () => (await import('../actions/topics-delete-records.js')).deleteRecords));
 }

@@ -15,40 +15,40 @@ function wholePattern(text: string): RegExp {
 const actions = () => import('../actions/transactions.js');
 
 export function addTransactionsCommands(program: Command, run: Run): void {
-  const transactions = program.command('transactions').description('transactions: which are open, and what hangs');
+  const transactions = program.command('transactions').description('inspect transactions, and find and abort hanging ones');
   transactions
     .command('list')
-    .description('list transactional ids and where they stand')
+    .description('list transactional ids and their state')
     .option(
       '--state <states>',
-      'only these, with commas between: Empty, Ongoing, PrepareCommit, CompleteAbort …',
+      'only these comma-separated states: Empty, Ongoing, PrepareCommit, CompleteAbort …',
       gather,
     )
-    .option('--id-pattern <pattern>', "only transactional ids that match as a whole: 'billing-.*'", wholePattern)
-    .option('--min-duration-ms <ms>', 'only transactions that have been open for so long', wholeNumber(1))
+    .option('--id-pattern <pattern>', "only transactional ids that fully match this pattern: 'billing-.*'", wholePattern)
+    .option('--min-duration-ms <ms>', 'only transactions open for at least this long', wholeNumber(1))
     .action(run(async () => (await actions()).listTransactions));
   transactions
     .command('describe')
-    .description('show what a transaction has written to')
+    .description('show the partitions that a transaction has written to')
     .argument('<transactional-id>')
     .action(run(async () => (await actions()).describeTransaction));
   transactions
     .command('describe-producers')
-    .description('show who has written to partitions lately: epochs, sequence numbers, and transactions that are open')
-    .argument('<topic...>', 'topics, or some partitions of one: clicks:0,2')
+    .description('show the recent producers of partitions: epochs, sequence numbers and open transactions')
+    .argument('<topic...>', 'topics, or partitions of a topic: clicks:0,2')
     .action(run(async () => (await actions()).describeProducers));
   transactions
     .command('abort')
-    .description('abort the open transaction of an id; or what a producer has hanging in a partition')
+    .description("abort the open transaction of a transactional id, or a producer's hanging transaction in a partition")
     .argument('[transactional-id]')
-    .option('-t, --topic <name>', 'with --partition and --producer-id, as find-hanging shows them')
+    .option('-t, --topic <name>', 'the topic; use with --partition and --producer-id as shown by find-hanging')
     .option('--partition <n>', 'partition of the topic', wholeNumber(0))
-    .option('--producer-id <id>', 'whose transaction hangs there', wholeNumber(0))
+    .option('--producer-id <id>', 'producer id of the hanging transaction', wholeNumber(0))
     .action(run(async () => (await actions()).abortTransaction));
   transactions
     .command('find-hanging')
-    .description('find transactions that are open in partitions and that no coordinator knows')
-    .option('-t, --topic <name>', 'look in this topic; all topics without it')
-    .option('--max-open-ms <ms>', 'only producers that have been silent for so long', wholeNumber(0), 900_000)
+    .description('find transactions that are open in a partition but unknown to any coordinator')
+    .option('-t, --topic <name>', 'search only this topic (default: all)')
+    .option('--max-open-ms <ms>', 'only producers that have been idle for at least this long', wholeNumber(0), 900_000)
     .action(run(async () => (await actions()).findHanging));
 }

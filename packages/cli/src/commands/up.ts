@@ -6,14 +6,14 @@ import type { Run } from './run.js';
 
 export function addUpCommand(program: Command, run: Run): void {
   takesBoth(program.command('up'), 'set', gather)
-    .description('run a whole cluster on this machine, a process for each node, and report on it as JSON lines')
-    .option('--brokers <n>', 'how many brokers; auto: as many as processors', brokerCount, 3)
-    .option('--controllers <n>', 'how many controllers', wholeNumber(1, 9), 1)
-    .option('--gateways <n>', 'how many gateways', wholeNumber(0, 100), 1)
-    .option('-d, --data-dir <directory>', 'where everything is kept, one folder for each node', './data-cluster')
+    .description('run a local cluster with one process per node, and report events as JSON lines')
+    .option('--brokers <n>', 'number of brokers; auto starts one per CPU core', brokerCount, 3)
+    .option('--controllers <n>', 'number of controllers', wholeNumber(1, 9), 1)
+    .option('--gateways <n>', 'number of gateways', wholeNumber(0, 100), 1)
+    .option('-d, --data-dir <directory>', 'the data directory, with a subdirectory for each node', './data-cluster')
     .option(
       '--base-port <n>',
-      'gateways listen from here, brokers 100 above, controllers 200; 0 for free ports',
+      'first gateway port; brokers start 100 higher and controllers 200 higher; 0 picks free ports',
       port,
       7600,
     )
@@ -22,10 +22,10 @@ export function addUpCommand(program: Command, run: Run): void {
       'serve Kafka clients without TLS or authentication: broker 1 on this port, such as 9092, and the others on the next ports (default: off)',
       wholeNumber(1, 65_535 - MAX_BROKERS),
     )
-    .option('--set <key=value>', 'a configuration key for every node that knows it; may be repeated', gather)
-    .option('--log-level <level>', "what nodes log into the data directory's logs folder", 'info')
-    .option('--restart', 'start a node again when it ends')
-    .option('--grace-ms <ms>', 'how long a stop may take', wholeNumber(0), 30_000)
+    .option('--set <key=value>', 'set a configuration key on every node that supports it; may be repeated', gather)
+    .option('--log-level <level>', 'minimum level that nodes write to the logs folder of the data directory', 'info')
+    .option('--restart', 'restart a node when it exits')
+    .option('--grace-ms <ms>', 'time allowed for a graceful shutdown', wholeNumber(0), 30_000)
     .action(run(async () => (await import('../actions/up.js')).up));
 }
 

@@ -7,29 +7,29 @@ import type { Run } from './run.js';
 export function addVerifiableCommands(program: Command, run: Run): void {
   const verifiable = program
     .command('verifiable')
-    .description('produce and consume with a JSON event a line for all that happens, for tests of a cluster');
+    .description('produce and consume with one JSON event per line, for testing a cluster');
   verifiable
     .command('produce')
-    .description('send numbers as values, and tell of each whether it was acknowledged; ends with 1 if one was not')
+    .description('send numbers as values and report each acknowledgement; exits with status 1 if any send fails')
     .argument('<topic>')
-    .option('-n, --max-messages <n>', 'end after this many records (default: Ctrl-C ends it)', wholeNumber(1))
-    .option('--throughput <n>', 'records a second at most (default: no limit)', wholeNumber(1))
-    .option('--acks <all|1|0>', 'whose acknowledgement to wait for', acks, 'all')
-    .option('--repeating-keys <n>', 'keys from 0 to n - 1, over and over (default: none)', wholeNumber(1))
+    .option('-n, --max-messages <n>', 'exit after this many records (default: run until Ctrl-C)', wholeNumber(1))
+    .option('--throughput <n>', 'maximum records per second (default: no limit)', wholeNumber(1))
+    .option('--acks <all|1|0>', 'acknowledgements to wait for', acks, 'all')
+    .option('--repeating-keys <n>', 'cycle through the keys 0 to n - 1 (default: no keys)', wholeNumber(1))
     .option('--value-prefix <n>', 'values are n.0, n.1, …', wholeNumber(0))
-    .option('--message-create-time <ms>', 'the timestamp of the first record; time goes on from there', wholeNumber(0))
+    .option('--message-create-time <ms>', 'timestamp of the first record; later timestamps advance from it', wholeNumber(0))
     .action(run(async () => (await import('../actions/verifiable-produce.js')).verifiableProduce));
   verifiable
     .command('consume')
-    .description('read as a member of a group, and tell of assignments, records and commits')
+    .description('consume as a group member and report assignments, records and commits')
     .argument('<topic...>')
     .requiredOption('-g, --group <id>', 'the group', groupName)
-    .option('--group-instance-id <id>', 'a static member', groupName)
-    .option('-n, --max-messages <n>', 'end after this many records (default: Ctrl-C ends it)', wholeNumber(1))
-    .option('--verbose', 'an event for each record too')
+    .option('--group-instance-id <id>', 'join as a static member with this id', groupName)
+    .option('-n, --max-messages <n>', 'exit after this many records (default: run until Ctrl-C)', wholeNumber(1))
+    .option('--verbose', 'also print an event for each record')
     .option('--enable-autocommit', 'commit every few seconds, without events, instead of after each poll')
     .addOption(
-      new Option('--reset-policy <where>', 'where to begin without a committed offset')
+      new Option('--reset-policy <where>', 'where to start if there is no committed offset')
         .choices(['earliest', 'latest', 'none'])
         .default('earliest'),
     )
