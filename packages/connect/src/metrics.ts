@@ -6,18 +6,18 @@ type Name = (typeof COUNTS)[number];
 
 const COUNTERS: Readonly<Record<Name, readonly [name: string, help: string]>> = {
   polled: ['source_polled_records', 'Records that source tasks have read (source-record-poll-total).'],
-  pollSeconds: ['source_poll_seconds', 'Time that calls of poll took which brought records (poll-batch-avg-time-ms).'],
-  written: ['source_written_records', 'Of these, records that transforms left for topics (source-record-write-total).'],
+  pollSeconds: ['source_poll_seconds', 'Time spent in poll calls that returned records (poll-batch-avg-time-ms).'],
+  written: ['source_written_records', 'Source records written to topics after transforms (source-record-write-total).'],
   read: ['sink_read_records', 'Records that sink tasks have read from topics (sink-record-read-total).'],
-  sent: ['sink_sent_records', 'Of these, records that the connector took (sink-record-send-total).'],
-  putSeconds: ['sink_put_seconds', 'Time that calls of put took (put-batch-avg-time-ms).'],
+  sent: ['sink_sent_records', 'Records delivered to sink tasks after transforms (sink-record-send-total).'],
+  putSeconds: ['sink_put_seconds', 'Time spent in put calls (put-batch-avg-time-ms).'],
   failures: ['record_failures', 'Records that could not be converted, transformed or stored (total-record-failures).'],
-  skipped: ['skipped_records', 'Of these, records that errors.tolerance let pass (total-records-skipped).'],
-  retries: ['retries', 'Calls and conversions that were tried again (total-retries).'],
+  skipped: ['skipped_records', 'Failed records skipped because of errors.tolerance (total-records-skipped).'],
+  retries: ['retries', 'Retries of calls and conversions (total-retries).'],
   deadLetters: ['dead_letters', 'Records written to dead-letter topics (deadletterqueue-produce-requests).'],
-  commits: ['offset_commits', 'Commits of offsets (offset-commit-completion-total).'],
-  commitFailures: ['offset_commit_failures', 'Commits that failed (offset-commit-failure-percentage).'],
-  commitSeconds: ['offset_commit_seconds', 'Time that commits took (offset-commit-avg-time-ms).'],
+  commits: ['offset_commits', 'Offset commits (offset-commit-completion-total).'],
+  commitFailures: ['offset_commit_failures', 'Failed offset commits (offset-commit-failure-percentage).'],
+  commitSeconds: ['offset_commit_seconds', 'Time spent committing offsets (offset-commit-avg-time-ms).'],
 };
 
 export interface StateSamples {
@@ -41,7 +41,7 @@ export class ConnectMetrics {
     this.#counters = Object.fromEntries(entries) as Record<Name, Counter>;
     this.#taskFailures = metrics.counter({
       name: 'barnabas_connect_task_failures_total',
-      help: 'Runs of a task that ended with an error (task-startup-failure-total).',
+      help: 'Task runs that ended with an error (task-startup-failure-total).',
       labels,
     });
   }
@@ -58,7 +58,7 @@ export class ConnectMetrics {
     this.metrics.sampledEach?.(
       {
         name: 'barnabas_connect_connectors',
-        help: 'Connectors by state, at the worker that leads its group (connector-count).',
+        help: 'Connectors by state, reported by the leader worker (connector-count).',
         labels: ['state'],
       },
       connectors,
@@ -74,7 +74,7 @@ export class ConnectMetrics {
     this.metrics.sampledEach?.(
       {
         name: 'barnabas_connect_retrying_tasks',
-        help: 'Of the running tasks on this worker, those that try something again; their status says what.',
+        help: 'Running tasks on this worker that are retrying an operation; their status has the details.',
         labels: ['connector'],
       },
       retrying,

@@ -31,7 +31,7 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
   metrics.sampledEach?.(
     {
       name: 'barnabas_client_metrics',
-      help: 'What clients have pushed to this node last, by the metric’s name, the client id and the client’s instance id.',
+      help: 'Latest values that clients pushed to this node, by metric name, client id and client instance id.',
       labels: ['metric', 'client_id', 'instance'],
     },
     () => values.samples(clock.monotonic()),
@@ -41,7 +41,7 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
     () => values.clients,
   );
   metrics.sampled(
-    { name: 'barnabas_client_metrics_left_out', help: 'Pushes of clients’ metrics for which the node had no room.' },
+    { name: 'barnabas_client_metrics_left_out', help: 'Client metrics pushes dropped because the node was at capacity.' },
     () => values.leftOut,
   );
 

@@ -12,7 +12,7 @@ const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5
 export function sampleLogs(metrics: Metrics, stats: () => LogManagerStats): void {
   const gauge = (name: string, help: string, read: (stats: LogManagerStats) => number): void =>
     metrics.sampled({ name, help }, () => read(stats()));
-  gauge('barnabas_log_open_databases', 'Partition databases open at the moment.', (now) => now.openDatabases);
+  gauge('barnabas_log_open_databases', 'Open partition databases.', (now) => now.openDatabases);
   gauge('barnabas_log_tail_cache_bytes', 'Bytes of recent batches in memory.', (now) => now.tailCacheBytes);
   gauge('barnabas_log_offline_partitions', 'Partition logs that are offline.', (now) => now.offlineLogs);
 }
@@ -24,12 +24,12 @@ export function logMetrics(metrics: Metrics): LogMetrics {
   });
   const read = metrics.counter({
     name: 'barnabas_log_read_bytes_total',
-    help: 'Bytes of record batches read from partition logs, from memory, from disk or from the remote store.',
+    help: 'Bytes of record batches read from partition logs, by source: memory, disk or remote storage.',
     labels: ['from'],
   });
   const seconds = metrics.histogram({
     name: 'barnabas_log_write_seconds',
-    help: 'Time of one coalesced write to a partition log, with or without its sync.',
+    help: 'Duration of one coalesced write to a partition log, with or without a sync.',
     labels: ['synced'],
     buckets: SECONDS,
   });

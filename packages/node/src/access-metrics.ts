@@ -15,22 +15,22 @@ export class AccessMetrics {
   ) {
     const labels = ['listener'];
     metrics.sampledEach?.(
-      { name: 'barnabas_connections', help: 'Connections open (connection-count).', labels },
+      { name: 'barnabas_connections', help: 'Open connections (connection-count).', labels },
       (): Iterable<Sample> => [...this.#open].map(([listener, value]) => ({ labels: { listener }, value })),
     );
     this.#opened = metrics.counter({
       name: 'barnabas_connections_created_total',
-      help: 'Connections taken (connection-creation-total, connection-creation-rate).',
+      help: 'Connections accepted (connection-creation-total, connection-creation-rate).',
       labels,
     });
     this.#refused = metrics.counter({
       name: 'barnabas_connections_refused_total',
-      help: 'Connections closed as they came, because of max.connections.per.ip.',
+      help: 'Connections rejected because of max.connections.per.ip.',
       labels,
     });
     this.#logins = metrics.counter({
       name: 'barnabas_authentications_total',
-      help: 'Logins checked, by outcome: successful or failed (successful-authentication-total, failed-authentication-total).',
+      help: 'Authentication attempts, by outcome: successful or failed (successful-authentication-total, failed-authentication-total).',
       labels: ['listener', 'outcome'],
     });
   }

@@ -25,12 +25,12 @@ export function sampleDisks(metrics: Metrics, directories: readonly DiskDirector
     );
   sample(
     'barnabas_disk_used_bytes',
-    'Bytes in use on the disk of log.dir, log.dirs or metadata.log.dir, whatever uses them.',
+    'Bytes in use on the disk of log.dir, log.dirs or metadata.log.dir, including unrelated files.',
     ({ blocks, bfree, bsize }) => (blocks - bfree) * bsize,
   );
   sample(
     'barnabas_disk_free_bytes',
-    'Bytes that a node may still write to that disk (UsableBytes).',
+    'Bytes available to the node on the disk of a log directory (UsableBytes).',
     ({ bavail, bsize }) => bavail * bsize,
   );
 }

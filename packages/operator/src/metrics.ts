@@ -6,7 +6,7 @@ export function sampleResources(metrics: Metrics, read: () => Iterable<Sample>):
   metrics.sampledEach?.(
     {
       name: 'barnabas_operator_resources',
-      help: 'Resources that the operator looks after, by kind, and whether the cluster is as they declare.',
+      help: 'Resources that the operator manages, by kind and by whether the cluster matches them.',
       labels: ['kind', 'ready'],
     },
     read,

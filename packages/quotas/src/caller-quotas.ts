@@ -42,7 +42,7 @@ export class CallerQuotas {
     };
     this.#throttled = options.metrics.counter({
       name: 'barnabas_quota_throttle_ms_total',
-      help: 'Milliseconds for which callers were held, by the quota that they were over and the entity it is set for',
+      help: 'Milliseconds for which callers were throttled, by the exceeded quota and the entity it is set for',
       labels: ['quota', 'entity'],
     });
   }

@@ -31,7 +31,7 @@ export class SubscribeMetrics {
   sample(read: { readonly streams: () => number; readonly unacknowledgedRecords: () => number }): void {
     const sampled = (name: string, help: string, value: () => number) =>
       this.#metrics.sampled({ name: `${this.#prefix}_${name}`, help }, value);
-    sampled('streams', 'Subscribe streams open.', read.streams);
+    sampled('streams', 'Open Subscribe streams.', read.streams);
     sampled('unacknowledged_records', 'Records pushed to members and not acknowledged.', read.unacknowledgedRecords);
   }
 }

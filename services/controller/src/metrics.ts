@@ -16,50 +16,50 @@ export function registerMetrics(metrics: Metrics, runtime: ControllerRuntime): v
   const quorum = (name: string, help: string, read: (status: RaftStatus) => number) =>
     sample(name, help, () => (runtime.raft === undefined ? 0 : read(runtime.raft.status)));
   sample('active_count', '1 if this controller is active (ActiveControllerCount).', () => (runtime.isActive ? 1 : 0));
-  sample('active_broker_count', 'Registered brokers that serve (ActiveBrokerCount).', (image) => brokers(image, false));
-  sample('fenced_broker_count', 'Registered brokers that do not serve (FencedBrokerCount).', (image) =>
+  sample('active_broker_count', 'Registered brokers that are active (ActiveBrokerCount).', (image) => brokers(image, false));
+  sample('fenced_broker_count', 'Registered brokers that are fenced (FencedBrokerCount).', (image) =>
     brokers(image, true),
   );
-  sample('global_topic_count', 'Topics (GlobalTopicCount).', (image) => image.topics.size);
-  sample('global_partition_count', 'Partitions (GlobalPartitionCount).', (image) => partitions(image, () => true));
+  sample('global_topic_count', 'Topics in the cluster (GlobalTopicCount).', (image) => image.topics.size);
+  sample('global_partition_count', 'Partitions in the cluster (GlobalPartitionCount).', (image) => partitions(image, () => true));
   sample('offline_partitions_count', 'Partitions without a leader (OfflinePartitionsCount).', (image) =>
     partitions(image, ({ leader }) => leader === NO_LEADER),
   );
   sample(
     'preferred_replica_imbalance_count',
-    'Partitions that their preferred leader does not lead (PreferredReplicaImbalanceCount).',
+    'Partitions not led by their preferred leader (PreferredReplicaImbalanceCount).',
     (image) => partitions(image, ({ leader, replicas }) => leader !== replicas[0]),
   );
-  sample('reassigning_partitions', 'Partitions whose replicas are being moved (ReassigningPartitions).', (image) =>
+  sample('reassigning_partitions', 'Partitions that are being reassigned (ReassigningPartitions).', (image) =>
     partitions(image, ({ addingReplicas, removingReplicas }) => addingReplicas.length + removingReplicas.length > 0),
   );
-  quorum('quorum_epoch', 'Term of the quorum as this controller knows it (current-epoch).', ({ term }) => term);
+  quorum('quorum_epoch', 'Current Raft term according to this controller (current-epoch).', ({ term }) => term);
   quorum(
     'quorum_leader_id',
-    'Controller that leads the quorum as this one knows it; -1: none (current-leader).',
+    'Id of the quorum leader according to this controller, or -1 if there is none (current-leader).',
     ({ leaderId }) => leaderId ?? -1,
   );
   quorum(
     'quorum_log_end_index',
-    "Last entry of the controllers' log here (log-end-offset).",
+    "Index of the last entry in this controller's Raft log (log-end-offset).",
     ({ lastIndex }) => lastIndex,
   );
   quorum(
     'quorum_commit_index',
-    'Last entry that a majority of the controllers has (high-watermark).',
+    'Index of the last entry replicated to a majority of controllers (high-watermark).',
     ({ commitIndex }) => commitIndex,
   );
-  quorum('quorum_voters', 'Controllers that vote (number-of-voters).', ({ voters }) => voters.length);
+  quorum('quorum_voters', 'Voters in the quorum (number-of-voters).', ({ voters }) => voters.length);
   quorum(
     'quorum_silent_voters',
-    `Voters not heard from for ${SILENT_MS / 1000} s; told by the active controller, 0 elsewhere.`,
+    `Voters not heard from for ${SILENT_MS / 1000} s; reported by the active controller, 0 on the others.`,
     ({ role, voters }) =>
       role !== 'leader'
         ? 0
         : voters.filter(({ lastContactMs }) => lastContactMs < 0 || lastContactMs > SILENT_MS).length,
   );
   sample('committed_metadata_offset', 'First metadata offset that is not committed.', (image) => image.offset);
-  sample('metadata_followers', 'Brokers and gateways that follow the metadata log here.', () => runtime.feeds.size);
+  sample('metadata_followers', 'Brokers and gateways that follow the metadata log from this controller.', () => runtime.feeds.size);
 }
 
 function brokers(image: MetadataImage, fenced: boolean): number {

@@ -6,11 +6,11 @@ import type { ErrorName } from '@barnabas/protocol';
 const SAMPLED = {
   queuedBytes: [
     'barnabas_gateway_queued_request_bytes',
-    'Bytes taken from clients and not written yet; see queued.max.request.bytes.',
+    'Bytes received from clients and not yet written; see queued.max.request.bytes.',
   ],
-  fetchBufferedBytes: ['barnabas_gateway_fetch_buffered_bytes', 'Bytes of batches that wait for clients to read.'],
-  produceStreams: ['barnabas_gateway_produce_streams', 'Produce streams open.'],
-  readers: ['barnabas_gateway_readers', 'Fetch and consume streams open.'],
+  fetchBufferedBytes: ['barnabas_gateway_fetch_buffered_bytes', 'Bytes of batches buffered for clients to read.'],
+  produceStreams: ['barnabas_gateway_produce_streams', 'Open produce streams.'],
+  readers: ['barnabas_gateway_readers', 'Open fetch and consume streams.'],
 } as const;
 
 export type SampledValues = Readonly<Record<keyof typeof SAMPLED, () => number>>;
@@ -29,12 +29,12 @@ export class GatewayMetrics {
     this.#produced = counter('barnabas_gateway_produce_entries_total', 'Produce entries acknowledged.', 'topic');
     this.#producedBytes = counter(
       'barnabas_gateway_produced_bytes_total',
-      'Bytes of produce entries acknowledged, as they take memory.',
+      'In-memory size in bytes of acknowledged produce entries.',
       'topic',
     );
     this.#requestSeconds = metrics.histogram({
       name: 'barnabas_gateway_request_seconds',
-      help: 'From the arrival of a request at a gateway to its answer.',
+      help: 'Time from the arrival of a request at the gateway to its response.',
       labels: ['request'],
       buckets: [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30],
     });
@@ -43,13 +43,13 @@ export class GatewayMetrics {
       'Produce entries that failed, by error.',
       'error',
     );
-    this.#fetchedBytes = counter('barnabas_gateway_fetched_bytes_total', 'Bytes of batches sent to readers.', 'topic');
+    this.#fetchedBytes = counter('barnabas_gateway_fetched_bytes_total', 'Bytes of batches sent to consumers.', 'topic');
     this.#fetchFailures = counter(
       'barnabas_gateway_failed_fetches_total',
       'Fetch subscriptions and consume calls that ended with an error, by error.',
       'error',
     );
-    this.#consumedRecords = counter('barnabas_gateway_consumed_records_total', 'Records sent decoded.', 'topic');
+    this.#consumedRecords = counter('barnabas_gateway_consumed_records_total', 'Decoded records sent to consumers.', 'topic');
   }
 
   /** See ProduceMetrics of log-service. */

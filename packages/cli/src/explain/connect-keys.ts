@@ -16,14 +16,14 @@ import type { KeyEntry, Section } from './entries.js';
 
 export function connectSections(): readonly Section[] {
   return [
-    section('connect-worker', 'Keys of a Connect worker: "barnabas connect start --set KEY=VALUE".', WORKER_KEYS),
-    section('connector', 'Keys of every connector.', COMMON_KEYS),
-    section('source-connector', 'Keys of every connector that is a source, beside those of "connector".', SOURCE_KEYS),
-    section('sink-connector', 'Keys of every connector that is a sink, beside those of "connector".', SINK_KEYS),
+    section('connect-worker', 'Connect worker configuration. Set with "barnabas connect start --set KEY=VALUE".', WORKER_KEYS),
+    section('connector', 'Keys common to all connectors.', COMMON_KEYS),
+    section('source-connector', 'Keys common to all source connectors, in addition to those of "connector".', SOURCE_KEYS),
+    section('sink-connector', 'Keys common to all sink connectors, in addition to those of "connector".', SINK_KEYS),
     ...connectors(),
-    ...classes(Object.entries(CONVERTER_KEYS), 'Keys of a converter, behind key.converter. or value.converter.'),
-    ...classes(keysOf(TRANSFORMS), 'Keys of a transform, behind transforms.ALIAS.'),
-    ...classes(keysOf(PREDICATES), 'Keys of a predicate, behind predicates.ALIAS.'),
+    ...classes(Object.entries(CONVERTER_KEYS), 'Converter keys. Prefix them with key.converter. or value.converter.'),
+    ...classes(keysOf(TRANSFORMS), 'Transform keys. Prefix them with transforms.ALIAS.'),
+    ...classes(keysOf(PREDICATES), 'Predicate keys. Prefix them with predicates.ALIAS.'),
   ];
 }
 
@@ -33,7 +33,7 @@ function connectors(): readonly Section[] {
     Object.entries((createRequire(__filename)(module) as ConnectorModule).connectors).map(
       ([className, { type, config }]) => {
         const name = shortName(className);
-        const about = `Keys of this ${type}, beside those of "connector" and "${type}-connector".`;
+        const about = `Keys of this ${type}, in addition to those of "connector" and "${type}-connector".`;
         return { ...section(name, about, config), aliases: [className, name.replace(/Connector$/, '')] };
       },
     ),

@@ -28,7 +28,7 @@ export const OF_CONNECT: readonly (readonly [names: readonly string[], instead: 
   ],
   [
     ['total-record-errors', 'total-errors-logged', 'last-error-timestamp', 'deadletterqueue-produce-failures'],
-    'barnabas_connect_record_failures_total; a record that its dead-letter topic does not take fails the task',
+    'barnabas_connect_record_failures_total; a failed write to the dead-letter topic fails the task',
   ],
   [
     [
@@ -39,10 +39,10 @@ export const OF_CONNECT: readonly (readonly [names: readonly string[], instead: 
   ],
   [
     ['source-record-active-count', 'source-record-active-count-avg', 'source-record-active-count-max'],
-    'none: a task is not asked for more while many records wait to be written',
+    'none: a task is not polled while many records are waiting to be written',
   ],
-  [['put-batch-max-time-ms'], 'barnabas_connect_sink_put_seconds_total: no longest one is kept'],
-  [['poll-batch-max-time-ms'], 'barnabas_connect_source_poll_seconds_total: no longest one is kept'],
+  [['put-batch-max-time-ms'], 'barnabas_connect_sink_put_seconds_total; the maximum is not tracked'],
+  [['poll-batch-max-time-ms'], 'barnabas_connect_source_poll_seconds_total; the maximum is not tracked'],
   [
     [
       ...['offset-commit-max-time-ms', 'offset-commit-success-percentage', 'offset-commit-seq-no'],
@@ -52,14 +52,14 @@ export const OF_CONNECT: readonly (readonly [names: readonly string[], instead: 
   ],
   [
     ['batch-size-avg', 'batch-size-max', 'transaction-size-avg', 'transaction-size-max', 'transaction-size-min'],
-    'none; max.poll.records bounds batches of sinks, transaction.boundary the transactions of sources',
+    'none; max.poll.records limits sink batches, and transaction.boundary limits source transactions',
   ],
   [
     [
       ...['leader-name', 'completed-rebalances-total', 'time-since-last-rebalance-ms', 'rebalance-avg-time-ms'],
       ...['rebalance-max-time-ms', 'connect-worker-rebalance-metrics', 'connect-protocol'],
     ],
-    'none: only the tasks of a worker that is lost move; barnabas_connect_tasks shows where they are',
+    'none: only the tasks of a lost worker move; barnabas_connect_tasks shows where they run',
   ],
   [['connector-type', 'connector-class', 'connector-version'], 'none; see "barnabas connect list"'],
 ];

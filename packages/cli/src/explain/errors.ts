@@ -4,17 +4,17 @@ import type { ClientAction } from '@barnabas/protocol';
 import type { Section } from './entries.js';
 
 const ACTIONS: Readonly<Record<ClientAction, string>> = {
-  'fix-request': 'fix the request: the same one fails again',
+  'fix-request': 'fix the request: retrying it unchanged will fail',
   'refresh-metadata': 'refresh metadata, then retry',
   'retry-elsewhere': 'refresh metadata and retry on another node',
   'back-off': 'back off and retry',
-  'retry-briefly': 'retry a few times: the bytes may have been damaged on their way',
-  'reset-offset': 'choose another position',
-  'retry-if-idempotent': 'retry only if idempotent: the server may have acted',
-  stop: 'stop: this producer, member or session is over',
-  rejoin: 'join the group again',
+  'retry-briefly': 'retry a few times: the data may have been corrupted in transit',
+  'reset-offset': 'reset the offset',
+  'retry-if-idempotent': 'retry only if idempotent: the request may have taken effect',
+  stop: 'stop: this producer, member or session can no longer be used',
+  rejoin: 'rejoin the group',
   'slow-down': 'slow down',
-  report: 'tell a person: the server failed or data was lost',
+  report: 'alert an operator: the server failed or data was lost',
 };
 
 export function errorSections(): readonly Section[] {
@@ -31,6 +31,9 @@ export function errorSections(): readonly Section[] {
       meaning,
     }));
   const about =
-    'Names and numbers are Apache Kafka’s. An error of a part travels as barnabas.v1.Error in an OK response. When a whole call fails, its gRPC status is the one below, grpc-status-details-bin carries the same Error, and the trailer barnabas-error-code its name. Act on the code, never on the text.';
+    'Error names and numbers match Apache Kafka’s. If part of a request fails, the error is returned as a ' +
+      'barnabas.v1.Error in an OK response. If a whole call fails, it has the gRPC status listed below, ' +
+      'grpc-status-details-bin carries the same Error, and the barnabas-error-code trailer carries its name. ' +
+      'Handle errors by code, never by message text.';
   return [{ name: 'errors', chapter: 'Errors', about, entries }];
 }

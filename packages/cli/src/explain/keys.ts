@@ -23,43 +23,43 @@ const DEFINITIONS: readonly (readonly [name: string, definition: Definition, abo
   [
     'node',
     nodeConfig,
-    'Keys of every process, whatever roles it has. "barnabas start" fills in node.id (1, or what the data directory says), metadata.log.dir and log.dir (in --data-dir), and controller.quorum.voters where a controller runs in the same process. It listens on 127.0.0.1 unless told otherwise.',
+    'Keys that apply to every process, regardless of its roles. "barnabas start" fills in node.id (1, or the id stored in the data directory), metadata.log.dir and log.dir (under --data-dir), and controller.quorum.voters if the process runs a controller. It listens on 127.0.0.1 by default.',
   ],
   [
     'listener',
     listenerConfig,
-    'Keys of every listener, and of calls to other nodes by it. listener.name.NAME.KEY gives a key for the listener NAME alone.',
+    'Keys that apply to every listener, and to connections to other nodes over it. Use listener.name.NAME.KEY to set a key for the listener NAME only.',
   ],
-  ['controller', controllerConfig, 'Keys of controllers.'],
+  ['controller', controllerConfig, 'Controller configuration.'],
   [
     'broker',
     brokerConfig,
-    'Keys of brokers. Those that may change: "barnabas configs alter --broker ID --set KEY=VALUE".',
+    'Broker configuration. Change dynamic keys with "barnabas configs alter --broker ID --set KEY=VALUE".',
   ],
-  ['gateway', gatewayKeys, 'Keys of gateways.'],
+  ['gateway', gatewayKeys, 'Gateway configuration.'],
   [
     'topic',
     topicConfig,
-    'Keys of topics, given when a topic is created, or changed while the cluster runs: "barnabas configs alter --topic TOPIC --set KEY=VALUE".',
+    'Topic configuration. Set keys when you create a topic, or change them at runtime with "barnabas configs alter --topic TOPIC --set KEY=VALUE".',
   ],
-  ['group', groupConfig, 'Keys of a consumer group: "barnabas configs alter --group GROUP --set KEY=VALUE".'],
+  ['group', groupConfig, 'Consumer group configuration. Set with "barnabas configs alter --group GROUP --set KEY=VALUE".'],
   [
     'share-group',
     shareGroupConfig,
-    'Keys of a share group, before what its consumers ask for: "barnabas configs alter --group GROUP --set KEY=VALUE".',
+    'Share group configuration, which overrides what its consumers request. Set with "barnabas configs alter --group GROUP --set KEY=VALUE".',
   ],
-  ['mirror', mirrorConfig, 'Keys of a link to another cluster: "barnabas mirrors alter LINK --set KEY=VALUE".'],
+  ['mirror', mirrorConfig, 'Configuration of a mirror link to another cluster. Set with "barnabas mirrors alter LINK --set KEY=VALUE".'],
   [
     'client-metrics',
     clientMetricsConfig,
-    'Keys of a subscription to clients’ metrics: "barnabas configs alter --client-metrics NAME --set KEY=VALUE".',
+    'Configuration of a client metrics subscription. Set with "barnabas configs alter --client-metrics NAME --set KEY=VALUE".',
   ],
   [
     'quota',
     quotaConfig,
-    'Keys of users, client ids and addresses: "barnabas configs alter --user NAME --set KEY=VALUE", or --client, or --ip.',
+    'Quotas for users, client ids and IP addresses. Set with "barnabas configs alter --user NAME --set KEY=VALUE", or with --client or --ip.',
   ],
-  ['tenant', tenantConfig, 'Keys of a tenant: "barnabas tenants".'],
+  ['tenant', tenantConfig, 'Tenant configuration. Set with "barnabas tenants".'],
 ];
 
 export function keySections(): readonly Section[] {

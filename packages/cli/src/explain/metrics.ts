@@ -12,10 +12,10 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
   ],
   [['InvalidMessageCrcRecordsPerSec'], 'barnabas_failed_produce_requests_total{error="CORRUPT_MESSAGE"}'],
   [['LogFlushRateAndTimeMs'], 'barnabas_log_write_seconds{synced="true"}'],
-  [['NumLogSegments'], 'none: segments are no files here'],
+  [['NumLogSegments'], 'none: segments are not files in Barnabas'],
   [
     ['ResponseQueueTimeMs', 'ResponseSendTimeMs', 'RequestQueueTimeMs'],
-    'none: requests and answers wait in no queue of their own; nodejs_eventloop_lag_seconds shows a busy process',
+    'none: there are no request or response queues; nodejs_eventloop_lag_seconds shows an overloaded process',
   ],
   [
     ['TotalTimeMs of FetchConsumer', 'TotalTimeMs of FetchFollower'],
@@ -23,7 +23,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
   ],
   [
     ['LatestSnapshotGeneratedAgeMs', 'metadata-apply-error-count', 'metadata-load-error-count', 'MetadataErrorCount'],
-    'none: a node that cannot apply metadata ends with an error',
+    'none: a node that cannot apply metadata exits with an error',
   ],
   [['RequestsPerSec'], 'rate(barnabas_request_seconds_count[5m]), by request'],
   [
@@ -34,7 +34,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
     ['InvalidOffsetOrSequenceRecordsPerSec'],
     'barnabas_failed_produce_requests_total{error="OUT_OF_ORDER_SEQUENCE_NUMBER"}',
   ],
-  [['RequestQueueSize', 'ResponseQueueSize'], 'barnabas_queued_request_bytes: what waits for the disk'],
+  [['RequestQueueSize', 'ResponseQueueSize'], 'barnabas_queued_request_bytes: bytes waiting to be written to disk'],
   [['RequestBytes'], 'barnabas_bytes_in_total'],
   [
     [
@@ -43,11 +43,11 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
       'ProduceMessageConversionsPerSec',
       'FetchMessageConversionsPerSec',
     ],
-    'none: records have one format',
+    'none: there is only one record format',
   ],
   [
     ['byte-rate', 'throttle-time', 'request-time', 'produce-throttle-time-avg', 'fetch-throttle-time-avg'],
-    'barnabas_quota_throttle_ms_total, by quota and by whom it is set for',
+    'barnabas_quota_throttle_ms_total, by quota and entity',
   ],
   [
     [
@@ -57,7 +57,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
       'RequestRateAndQueueTimeMs',
       'poll-idle-ratio-avg',
     ],
-    'none: events wait in no queue of their own; nodejs_eventloop_lag_seconds of the controller shows a busy one',
+    "none: there is no separate event queue; the controller's nodejs_eventloop_lag_seconds shows overload",
   ],
   [
     ['EventQueueOperationsStartedCount', 'EventQueueOperationsTimedOutCount'],
@@ -82,7 +82,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
   ],
   [
     ['CurrentMetadataVersion', 'HandleLoadSnapshotCount', 'LatestSnapshotGeneratedBytes'],
-    'none; "barnabas features describe" tells the version, "barnabas quorum describe" how far each node is',
+    'none; "barnabas features describe" shows the version, and "barnabas quorum describe" each node\'s progress',
   ],
   [
     [
@@ -91,7 +91,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
       'TopicsIneligibleToDeleteCount',
       'ReplicasIneligibleToDeleteCount',
     ],
-    'none: a topic is gone at once, and brokers delete its logs when they can',
+    'none: a topic is removed immediately, and brokers delete its logs asynchronously',
   ],
   [
     [
@@ -106,7 +106,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
     ],
     'none: there is no ZooKeeper here',
   ],
-  [['OfflineLogDirectoryCount'], 'barnabas_log_offline_partitions: logs fail one by one'],
+  [['OfflineLogDirectoryCount'], 'barnabas_log_offline_partitions: logs go offline individually'],
   [
     ['ReassignmentBytesInPerSec', 'ReassignmentBytesOutPerSec'],
     'barnabas_replication_bytes_in_total and barnabas_replication_bytes_out_total, while barnabas_reassigning_partitions is above 0',
@@ -137,7 +137,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
       ...['ExpiresPerSec', 'remote-fetch-throttle-time-avg', 'remote-fetch-throttle-time-max'],
       ...['remote-copy-throttle-time-avg', 'remote-copy-throttle-time-max'],
     ],
-    'none; barnabas_remote_requests_total and barnabas_remote_errors_total tell what the remote store is asked for',
+    'none; barnabas_remote_requests_total and barnabas_remote_errors_total count requests to remote storage',
   ],
   [['ExpiredConnectionsKilledCount'], 'none; see barnabas_connections and barnabas_authentications_total'],
   [
@@ -146,11 +146,11 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
   ],
   [
     ['producer-metrics', 'producer-topic-metrics', 'producer-node-metrics'],
-    'producer.metrics() in the program; barnabas_client_metrics for clients that push theirs',
+    'producer.metrics() in the application; barnabas_client_metrics for clients that push metrics',
   ],
   [
     ['consumer-metrics', 'consumer-fetch-manager-metrics', 'consumer-coordinator-metrics', 'consumer-node-metrics'],
-    'consumer.metrics() in the program; barnabas_group_lag_records and barnabas_client_metrics at the brokers',
+    'consumer.metrics() in the application; barnabas_group_lag_records and barnabas_client_metrics on the brokers',
   ],
   [
     [
@@ -163,7 +163,7 @@ const DERIVED: readonly (readonly [names: readonly string[], instead: string])[]
     ['MirrorSourceConnector', 'replication-latency-ms', 'record-age-ms'],
     'barnabas_mirror_max_lag_seconds and barnabas_mirror_max_lag_records',
   ],
-  [['MirrorCheckpointConnector', 'checkpoint-latency-ms'], 'the column commits of "barnabas mirrors list"'],
+  [['MirrorCheckpointConnector', 'checkpoint-latency-ms'], 'the commits column of "barnabas mirrors list"'],
   [['OpenFileDescriptorCount'], 'process_open_fds'],
   [['HeapMemoryUsage'], 'nodejs_heap_size_used_bytes'],
 ];
@@ -174,13 +174,14 @@ export function metricSections(): readonly Section[] {
       name: 'metrics',
       chapter: 'Metrics',
       about:
-        'GET /metrics of every process shows them in Prometheus’ text format, at broker.http.port, controller.http.port or the gateway’s http.port. Connect workers show theirs, barnabas_connect_…, at listeners; the operator for Kubernetes its own, barnabas_operator_…, at --http. A metric has at most 2,000 series; more are counted together as (others). Rates are Prometheus’ rate() of totals.',
+        'Every process serves metrics in the Prometheus text format at GET /metrics, on broker.http.port, controller.http.port or the gateway’s http.port. Connect workers serve barnabas_connect_… on their listeners, and the Kubernetes operator serves barnabas_operator_… on --http. A metric has at most 2,000 series; any more are aggregated as (others). For rates, apply Prometheus’ rate() to the totals.',
       entries: METRICS.trim().split('\n').map(toEntry),
     },
     {
       name: 'kafka-metrics',
       chapter: 'Metrics',
-      about: 'Metrics of Kafka that are found in another way. All others are among "metrics", by Kafka’s names too.',
+      about: 'Kafka metrics that have no direct equivalent, and what to use instead. All others are listed under ' +
+      '"metrics" and can be looked up by their Kafka names.',
       entries: DERIVED.flatMap(([names, meaning]) =>
         names.map((name) => ({ kind: 'kafka-metric' as const, name, aliases: name.split(' of '), meaning })),
       ),

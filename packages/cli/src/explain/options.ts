@@ -4,11 +4,11 @@ import { OPTIONS } from './option-list.js';
 
 const ABOUT: Readonly<Record<string, string>> = {
   'client-options': 'Options of the TypeScript client: new BarnabasClient({ … }).',
-  'producer-options': 'Options of its producers: client.producer({ … }).',
-  'consumer-options': 'Options of its consumers: client.consumer({ … }).',
-  'run-options': 'Options of a consumer that calls handlers: consumer.run({ … }).',
-  'queue-options': 'Options of its queues: client.queue(name, { … }).',
-  'streams-options': 'Options of an application of @barnabas/streams: new Streams(topology, { … }).',
+  'producer-options': 'Producer options: client.producer({ … }).',
+  'consumer-options': 'Consumer options: client.consumer({ … }).',
+  'run-options': 'Options for consuming with handlers: consumer.run({ … }).',
+  'queue-options': 'Queue options: client.queue(name, { … }).',
+  'streams-options': 'Options of a @barnabas/streams application: new Streams(topology, { … }).',
 };
 
 export function optionSections(): readonly Section[] {

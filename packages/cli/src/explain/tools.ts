@@ -10,7 +10,7 @@ export function toolSections(): readonly Section[] {
     ...(command === undefined ? {} : { command: `barnabas ${command}` }),
     aliases: [`${name}.sh`, `${name}.bat`, ...(SHORT.test(name) ? [name.replace(/^kafka-/, '')] : [])],
   }));
-  const about = 'Command line tools of Apache Kafka, and the commands that do their jobs.';
+  const about = 'Apache Kafka’s command line tools and the equivalent commands.';
   return [{ name: 'kafka-tools', chapter: 'Tools', about, entries }];
 }
 

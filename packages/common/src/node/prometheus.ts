@@ -99,7 +99,7 @@ export class PrometheusMetrics implements Metrics {
     new prometheus.Counter({
       ...this.#config({
         name: 'barnabas_event_loop_busy_seconds_total',
-        help: 'Time in which the event loop had work; its rate is the busy share of the process.',
+        help: 'Time that the event loop was busy; its rate is the utilization of the process.',
       }),
       collect() {
         this.reset();

@@ -12,12 +12,12 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
     'string',
     undefined,
     'high',
-    'Name of the connector’s class, as "barnabas connect plugins" lists it.',
+    'The connector class, as listed by "barnabas connect plugins".',
   ),
   key('tasks.max', 'int', '1', 'high', 'Maximum number of tasks to use for this connector.', atLeast(1)),
-  key('key.converter', 'class', '', 'low', 'Converter of record keys. Default the worker’s key.converter.'),
-  key('value.converter', 'class', '', 'low', 'Converter of record values. Default the worker’s value.converter.'),
-  key('header.converter', 'class', '', 'low', 'Converter of header values. Default the worker’s header.converter.'),
+  key('key.converter', 'class', '', 'low', 'Converter for record keys. Default: the worker’s key.converter.'),
+  key('value.converter', 'class', '', 'low', 'Converter for record values. Default: the worker’s value.converter.'),
+  key('header.converter', 'class', '', 'low', 'Converter for header values. Default: the worker’s header.converter.'),
   key('transforms', 'list', '', 'low', 'Aliases of the transformations to apply to records, in order.'),
   key('predicates', 'list', '', 'low', 'Aliases of the predicates that transformations use.'),
   key(
@@ -25,16 +25,16 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
     'long',
     '0',
     'medium',
-    'How long a failed conversion or transformation is retried, if its error is retriable. -1: without limit. ms.',
+    'How long in milliseconds a conversion or transformation is retried after a retriable error. -1 means no limit.',
     atLeast(-1),
   ),
-  key('errors.retry.delay.max.ms', 'long', '60000', 'medium', 'The longest pause between retries. ms.', atLeast(1)),
+  key('errors.retry.delay.max.ms', 'long', '60000', 'medium', 'Maximum delay in milliseconds between retries.', atLeast(1)),
   key(
     'errors.tolerance',
     'string',
     'none',
     'medium',
-    '"none": a record that cannot be handled fails the task. "all": it is skipped, and reported as errors.log.enable and errors.deadletterqueue.topic.name say.',
+    '"none": a record that cannot be processed fails the task. "all": it is skipped and reported according to errors.log.enable and errors.deadletterqueue.topic.name.',
     oneOf('none', 'all'),
   ),
   key('errors.log.enable', 'boolean', 'false', 'medium', 'Log each tolerated error.'),
@@ -43,7 +43,7 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
     'boolean',
     'false',
     'medium',
-    'Log topic, partition, offset and time of the records that failed.',
+    'Log the topic, partition, offset and timestamp of failed records.',
   ),
 ];
 
@@ -53,7 +53,7 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
     'string',
     'requested',
     'medium',
-    '"required" refuses the connector where the worker’s exactly.once.source.support is not "enabled".',
+    'With "required", the connector is rejected unless the worker’s exactly.once.source.support is "enabled".',
     oneOf('requested', 'required'),
   ),
   key(
@@ -61,7 +61,7 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
     'string',
     'poll',
     'medium',
-    'When a transaction ends: "poll", after each batch of the task; "interval", after transaction.boundary.interval.ms.',
+    'When a transaction is committed: "poll", after each batch from the task; "interval", after transaction.boundary.interval.ms.',
     oneOf('poll', 'interval'),
   ),
   key(
@@ -69,7 +69,7 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
     'long',
     '1000',
     'low',
-    'How long a transaction takes, where transaction.boundary is "interval". ms.',
+    'Transaction length in milliseconds when transaction.boundary is "interval".',
     atLeast(1),
   ),
   key(
@@ -77,14 +77,16 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
     'list',
     '',
     'low',
-    'Groups of topics that are made in their own way: the first whose topic.creation.GROUP.include, and not …exclude, matches the name. Each has …partitions, …replication.factor and keys of topics, such as …cleanup.policy; so has the group default, for all others.',
+    'Groups of topics with their own creation settings. A topic uses the first group whose ' +
+      'topic.creation.GROUP.include matches its name and whose …exclude does not; all other topics use the ' +
+      'group default. Each group has …partitions, …replication.factor and topic keys such as …cleanup.policy.',
   ),
   key(
     'topic.creation.default.partitions',
     'int',
     '1',
     'low',
-    'Partitions of topics that the connector writes to and that do not exist. -1: the cluster’s default.',
+    'Number of partitions for topics that the connector creates. -1 uses the cluster’s default.',
     (value) =>
       Number(value) === -1 || Number(value) >= 1 ? undefined : 'Number of partitions must be -1 or at least 1',
   ),
@@ -93,27 +95,27 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
     'int',
     '-1',
     'low',
-    'Their replication factor. -1: the cluster’s default.',
+    'Replication factor for topics that the connector creates. -1 uses the cluster’s default.',
     (value) => (Number(value) === -1 || Number(value) >= 1 ? undefined : 'Replication factor must be -1 or at least 1'),
   ),
 ];
 
 export const SINK_KEYS: readonly ConfigKey[] = [
-  key('topics', 'list', '', 'high', 'Topics to read, with commas between them.'),
-  key('topics.regex', 'string', '', 'high', 'Regular expression (RE2) that whole names of topics match.'),
+  key('topics', 'list', '', 'high', 'Comma-separated topics to read.'),
+  key('topics.regex', 'string', '', 'high', 'Regular expression (RE2) for the topics to read, matched against the whole name.'),
   key(
     'errors.deadletterqueue.topic.name',
     'string',
     '',
     'medium',
-    'Topic for records that cannot be handled, where errors.tolerance is "all". Empty: none.',
+    'Dead-letter topic for records that cannot be processed when errors.tolerance is "all". If empty, there is none.',
   ),
   key(
     'errors.deadletterqueue.topic.replication.factor',
     'int',
     '3',
     'medium',
-    'Replication factor of that topic where it does not exist; at most the number of brokers.',
+    'Replication factor used when the dead-letter topic is created, capped at the number of brokers.',
     atLeast(1),
   ),
   key(
@@ -121,7 +123,7 @@ export const SINK_KEYS: readonly ConfigKey[] = [
     'boolean',
     'false',
     'medium',
-    'Add headers __connect.errors.* that say where and why the record failed.',
+    'Add __connect.errors.* headers that describe where and why the record failed.',
   ),
 ];
 

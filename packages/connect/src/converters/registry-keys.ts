@@ -12,25 +12,25 @@ const key = (name: string, type: ConfigKey['type'], fallback: string, documentat
 
 export const REGISTRY_KEYS: readonly ConfigKey[] = [
   {
-    ...key('schema.registry.url', 'list', '', 'Where schema registries answer. Default: none, see schema.'),
+    ...key('schema.registry.url', 'list', '', 'Schema registry URLs. Default: none; see schema.'),
     validate: (value) =>
       (value as readonly string[]).every((url) => /^https?:\/\/[^/]/.test(url)) ? undefined : 'must be HTTP addresses',
   },
   key('basic.auth.user.info', 'password', '', 'USER:PASSWORD for the registry.'),
-  key('auto.register.schemas', 'boolean', 'true', 'Whether schemas that are new are registered.'),
-  key('use.latest.version', 'boolean', 'false', 'Whether to write by the newest schema that the subject has.'),
+  key('auto.register.schemas', 'boolean', 'true', 'Whether new schemas are registered automatically.'),
+  key('use.latest.version', 'boolean', 'false', 'Whether to write with the latest schema of the subject.'),
   ...(['key', 'value'] as const).map((use) => ({
     ...key(
       `${use}.subject.name.strategy`,
       'class',
       'TopicNameStrategy',
-      `The subject of a schema: TopicNameStrategy (TOPIC-${use}), RecordNameStrategy or TopicRecordNameStrategy.`,
+      `Subject naming strategy: TopicNameStrategy (TOPIC-${use}), RecordNameStrategy or TopicRecordNameStrategy.`,
     ),
     validate: (value: unknown) =>
       oneOf('topicnamestrategy', 'recordnamestrategy', 'topicrecordnamestrategy')(shortName(String(value))),
   })),
   key('schema', 'string', '', 'Without a registry: the schema of all records, as text.'),
-  key('schema.file', 'string', '', 'Without a registry: a file with that schema.'),
+  key('schema.file', 'string', '', 'Without a registry: a file that contains the schema of all records.'),
 ];
 
 /** The last part of a class name. */
@@ -44,7 +44,7 @@ export const JSON_SCHEMA_KEYS = [
     type: 'boolean',
     default: 'true',
     importance: 'medium',
-    documentation: 'Whether schemas allow properties that they do not name.',
+    documentation: 'Whether schemas allow undeclared properties.',
   },
   {
     name: 'decimal.format',
@@ -63,7 +63,7 @@ export const PROTOBUF_KEYS = [
     type: 'string',
     default: '',
     importance: 'medium',
-    documentation: 'The message of schema, with its package. Default: the first one.',
+    documentation: 'The fully qualified name of the message type in schema. Default: the first one.',
   },
 ] as const;
 

@@ -26,9 +26,9 @@ export const insertField: SideTransform = (side) => ({
     ),
     define('partition.field', 'string', '', 'Field for the partition.'),
     define('offset.field', 'string', '', 'Field for the offset; only for sinks.'),
-    define('timestamp.field', 'string', '', 'Field for the record’s time.'),
+    define('timestamp.field', 'string', '', 'Field for the record’s timestamp.'),
     define('static.field', 'string', '', 'Field for static.value.'),
-    define('static.value', 'string', '', 'Its value.'),
+    define('static.value', 'string', '', 'The value of static.field.'),
     fillsDefaults,
   ],
   make: (config) => {
@@ -69,8 +69,8 @@ export const insertField: SideTransform = (side) => ({
 
 export const replaceField: SideTransform = (side) => ({
   keys: [
-    define('exclude', 'list', '', 'Fields to leave out. Takes precedence over include.'),
-    define('include', 'list', '', 'Fields to keep; empty: all.'),
+    define('exclude', 'list', '', 'Fields to exclude. Takes precedence over include.'),
+    define('include', 'list', '', 'Fields to keep. If empty, all are kept.'),
     define('renames', 'list', '', 'Fields to rename, as old:new.'),
     fillsDefaults,
   ],
@@ -100,7 +100,7 @@ export function pairOf(text: string, key: string): readonly [string, string] {
 export const maskField: SideTransform = (side) => ({
   keys: [
     define('fields', 'list', undefined, 'Fields to mask.'),
-    define('replacement', 'string', '', 'Masks with this; empty: with the type’s zero or empty value.'),
+    define('replacement', 'string', '', 'The replacement value. If empty, the type’s zero or empty value is used.'),
     fillsDefaults,
   ],
   make: (config) => {
@@ -139,7 +139,7 @@ function mask(value: unknown, replacement: string): unknown {
 }
 
 export const hoistField: SideTransform = (side) => ({
-  keys: [define('field', 'string', undefined, 'The one field of the struct or map that wraps the value.')],
+  keys: [define('field', 'string', undefined, 'Name of the single field in the struct or map that wraps the value.')],
   make: (config) => {
     const name = config.text('field');
     return (record) => {
@@ -152,12 +152,12 @@ export const hoistField: SideTransform = (side) => ({
 
 export const extractField: SideTransform = (side) => ({
   keys: [
-    define('field', 'string', undefined, 'The field that becomes the whole.'),
+    define('field', 'string', undefined, 'The field to extract.'),
     define(
       'field.syntax.version',
       'string',
       'V1',
-      'V2: dots in `field` lead into nested structs; a name that has dots stands in backticks.',
+      'With V2, dots in `field` address nested structs. Enclose a name that contains dots in backticks.',
     ),
     fillsDefaults,
   ],
@@ -198,7 +198,7 @@ export const valueToKey: Kind<Transform> = {
 };
 
 export const flatten: SideTransform = (side) => ({
-  keys: [define('delimiter', 'string', '.', 'Stands between the names of nested fields.')],
+  keys: [define('delimiter', 'string', '.', 'Separator between the names of nested fields.')],
   make: (config) => {
     const delimiter = config.text('delimiter');
     const flat = (value: SideValue, prefix: string): readonly Field[] =>
@@ -221,7 +221,7 @@ export const flatten: SideTransform = (side) => ({
 export const setSchemaMetadata: SideTransform = (side) => ({
   keys: [
     define('schema.name', 'string', '', 'Name to set.'),
-    define('schema.version', 'int', '0', 'Version to set; 0: as it was.'),
+    define('schema.version', 'int', '0', 'Version to set. 0 leaves it unchanged.'),
     fillsDefaults,
   ],
   make: (config) => {

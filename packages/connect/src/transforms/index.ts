@@ -68,15 +68,15 @@ interface Part<Made> {
   readonly config: ConnectorConfig;
 }
 
-const TYPE = define('type', 'class', undefined, 'The class, as "barnabas connect plugins" lists it.');
+const TYPE = define('type', 'class', undefined, 'The class, as listed by "barnabas connect plugins".');
 const CONDITION = [
   define(
     'predicate',
     'string',
     '',
-    'The alias of the predicate that says which records are transformed. Default: all.',
+    'Alias of the predicate that selects the records to transform. Default: all records.',
   ),
-  define('negate', 'boolean', 'false', 'The others are transformed.'),
+  define('negate', 'boolean', 'false', 'Negates the predicate, so that records that do not match are transformed.'),
 ];
 
 /** The keys that a configuration has for its transforms and predicates. */

@@ -20,7 +20,7 @@ export const regexRouter: Kind<Transform> = {
 export const timestampRouter: Kind<Transform> = {
   keys: [
     define('topic.format', 'string', '${topic}-${timestamp}', 'The new name, with ${topic} and ${timestamp}.'),
-    define('timestamp.format', 'string', 'yyyyMMdd', 'Java’s SimpleDateFormat.'),
+    define('timestamp.format', 'string', 'yyyyMMdd', 'Timestamp format, as a Java SimpleDateFormat pattern.'),
   ],
   make: (config) => {
     const format = new DateFormat(config.text('timestamp.format'));
@@ -38,7 +38,7 @@ export const filter: Kind<Transform> = { keys: [], make: () => () => undefined }
 export const insertHeader: Kind<Transform> = {
   keys: [
     define('header', 'string', undefined, 'Name of the header.'),
-    define('value.literal', 'string', undefined, 'Its value.'),
+    define('value.literal', 'string', undefined, 'Value of the header.'),
   ],
   make: (config) => {
     const value = literal(config.text('value.literal'));

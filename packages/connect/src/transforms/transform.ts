@@ -68,5 +68,5 @@ export const fillsDefaults = define(
   FILLS_DEFAULTS,
   'boolean',
   'true',
-  'Fields that are null get the default of their schema, if it has one.',
+  'Replace null fields with their schema’s default value, if there is one.',
 );

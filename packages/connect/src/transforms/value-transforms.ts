@@ -105,13 +105,13 @@ export const timestampConverter: SideTransform = (side) => ({
     define('target.type', 'string', undefined, 'string, unix, Date, Time or Timestamp.', (value) =>
       TARGETS.includes(String(value).toLowerCase()) ? undefined : 'must be string, unix, Date, Time or Timestamp',
     ),
-    define('field', 'string', '', 'The field to convert; empty: the whole value.'),
-    define('format', 'string', '', 'Java’s SimpleDateFormat, for texts read and written.'),
+    define('field', 'string', '', 'The field to convert. If empty, the whole value is converted.'),
+    define('format', 'string', '', 'Java SimpleDateFormat pattern for parsing and formatting strings.'),
     define(
       'unix.precision',
       'string',
       'milliseconds',
-      'seconds, milliseconds, microseconds or nanoseconds: of unix times.',
+      'Precision of Unix times: seconds, milliseconds, microseconds or nanoseconds.',
       (value) =>
         String(value).toLowerCase() in PER_MS
           ? undefined

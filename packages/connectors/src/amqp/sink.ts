@@ -21,14 +21,14 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      'The exchange. By default it is the one that hands messages to the queue that the routing key names.',
+      'The exchange. The default exchange routes each message to the queue named by its routing key.',
   },
   {
     name: 'amqp.routing.key',
     type: 'string',
     default: '${topic}',
     importance: 'high',
-    documentation: "The routing key. `${topic}` stands for the name of the record's topic, `${key}` for its key.",
+    documentation: "The routing key. `${topic}` is replaced by the record's topic and `${key}` by its key.",
   },
 ];
 

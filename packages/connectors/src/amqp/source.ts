@@ -28,7 +28,7 @@ const keys: readonly ConfigKey[] = [
     name: 'amqp.queues',
     type: 'list',
     importance: 'high',
-    documentation: 'The queues to read, separated by commas. Tasks share them.',
+    documentation: 'Comma-separated queues to read. They are divided among the tasks.',
     validate: notEmpty,
   },
   {
@@ -37,7 +37,7 @@ const keys: readonly ConfigKey[] = [
     default: '${queue}',
     importance: 'high',
     documentation:
-      'The topic for the records. `${queue}`, `${exchange}` and `${routing.key}` stand for those of a message.',
+      'The destination topic. `${queue}`, `${exchange}` and `${routing.key}` are replaced by the values of each message.',
     validate: notEmpty,
   },
   {
@@ -46,7 +46,7 @@ const keys: readonly ConfigKey[] = [
     default: 'routing.key',
     importance: 'medium',
     documentation:
-      "The records' key: routing.key, message.id, correlation.id or none. Messages with the same one stay in order.",
+      'Source of the record key: routing.key, message.id, correlation.id or none. Messages with the same key stay in order.',
     validate: oneOf('routing.key', 'message.id', 'correlation.id', 'none'),
   },
   payloadKey,
@@ -55,7 +55,7 @@ const keys: readonly ConfigKey[] = [
     type: 'int',
     default: '1000',
     importance: 'low',
-    documentation: 'How many messages of a queue the broker may send before one is acknowledged.',
+    documentation: 'Maximum number of unacknowledged messages per queue.',
     validate: (value) => (Number(value) >= 1 && Number(value) <= 65_535 ? undefined : 'must be between 1 and 65535'),
   },
 ];

@@ -20,7 +20,7 @@ const connectionKeys: readonly ConfigKey[] = [
     type: 'list',
     importance: 'high',
     documentation:
-      'Addresses of nodes, separated by commas: `https://a:9200,https://b:9200`. Requests go to them in turn. Elasticsearch 7 to 9 and OpenSearch 1 to 3 are supported.',
+      'Comma-separated node URLs, used round-robin: `https://a:9200,https://b:9200`. Elasticsearch 7 to 9 and OpenSearch 1 to 3 are supported.',
     validate: (value, config) =>
       notEmpty(value, config) ??
       (splitList(String(value)).every(isAddress) ? undefined : 'must be a list of HTTP addresses'),
@@ -54,7 +54,9 @@ const documentKeys: readonly ConfigKey[] = [
     default: 'false',
     importance: 'high',
     documentation:
-      "false: a record's key is the id of its document, which has the value of the key's newest record: offsets are its versions. All records of a key must be in one partition. true: each record has a document of its own, TOPIC+PARTITION+OFFSET.",
+      'If false, the record key is the document id and the offset is its version, so each document holds the ' +
+      'latest value of its key. All records with the same key must be in one partition. If true, each record ' +
+      'becomes a separate document with the id TOPIC+PARTITION+OFFSET.',
   },
   {
     name: 'topic.key.ignore',
@@ -69,7 +71,7 @@ const documentKeys: readonly ConfigKey[] = [
     default: 'fail',
     importance: 'high',
     documentation:
-      'What a record without a value does: delete removes the document with its key, ignore skips the record, fail handles it as `errors.tolerance` says.',
+      'How to handle a record with a null value: delete removes the document with its key, ignore skips the record, and fail handles it according to `errors.tolerance`.',
     validate: named('ignore', 'delete', 'fail'),
   },
   {
@@ -78,7 +80,7 @@ const documentKeys: readonly ConfigKey[] = [
     default: 'insert',
     importance: 'medium',
     documentation:
-      'insert replaces the whole document. upsert changes only the fields that the value has, so that several topics can share documents; these have no versions, and records that come again after a crash are applied again, in order.',
+      'insert replaces the whole document. upsert updates only the fields in the value, so that several topics can share documents. Upserted documents are not versioned: records replayed after a crash are applied again, in order.',
     validate: named('insert', 'upsert'),
   },
   {
@@ -87,7 +89,7 @@ const documentKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'low',
     documentation:
-      "The header with the version of a document, a whole number. By default it is the record's offset. After a topic was made anew its offsets begin at 0: then write to a new index.",
+      "The header that holds the document version, an integer. By default the version is the record's offset. A recreated topic restarts at offset 0, so write it to a new index.",
   },
   {
     name: 'schema.ignore',
@@ -95,7 +97,7 @@ const documentKeys: readonly ConfigKey[] = [
     default: 'false',
     importance: 'medium',
     documentation:
-      "false: an index without a mapping gets one from the records' schema, if they have one. true: the server makes the mapping.",
+      'If false, an index without a mapping gets one derived from the record schema, if there is one. If true, the server infers the mapping.',
   },
   {
     name: 'topic.schema.ignore',
@@ -110,7 +112,7 @@ const documentKeys: readonly ConfigKey[] = [
     default: 'fail',
     importance: 'medium',
     documentation:
-      'What becomes of a document that the server refuses: fail handles it as `errors.tolerance` says; warn and ignore skip it also where errors are not tolerated.',
+      'How to handle a document that the server rejects: fail handles it according to `errors.tolerance`; warn and ignore skip it even if errors are not tolerated.',
     validate: named('ignore', 'warn', 'fail'),
   },
 ];
@@ -122,7 +124,7 @@ const streamKeys: readonly ConfigKey[] = [
     default: 'none',
     importance: 'medium',
     documentation:
-      'logs or metrics writes to the data stream TYPE-DATASET-NAMESPACE instead of an index, each record once. none writes to the index with the name of the topic in lower case.',
+      'With logs or metrics, each record is written once to the data stream TYPE-DATASET-NAMESPACE. With none, records go to the index named after the topic in lowercase.',
     validate: (value, config) =>
       named('none', 'logs', 'metrics')(value, config) ??
       (String(value).toLowerCase() !== 'none' && (config['data.stream.dataset'] ?? '') === ''
@@ -134,7 +136,7 @@ const streamKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '',
     importance: 'medium',
-    documentation: 'What the data are of, such as `nginx.access`.',
+    documentation: "The dataset part of the data stream's name, such as `nginx.access`.",
     validate: (value) =>
       /^[^\s/\\*"<>|,#:?A-Z-]{0,100}$/.test(String(value))
         ? undefined
@@ -145,7 +147,7 @@ const streamKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '${topic}',
     importance: 'low',
-    documentation: "The last part of the data stream's name. `${topic}` stands for the name of the topic.",
+    documentation: "The last part of the data stream's name. `${topic}` is replaced by the topic name.",
   },
   {
     name: 'data.stream.timestamp.field',
@@ -153,7 +155,7 @@ const streamKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'low',
     documentation:
-      "Fields for `@timestamp`: the first one that the value has counts. By default it is the record's timestamp.",
+      "Candidate fields for `@timestamp`; the first one present in the value is used. By default the record's timestamp is used.",
   },
 ];
 
@@ -164,7 +166,7 @@ const requestKeys: readonly ConfigKey[] = [
     default: '2000',
     importance: 'medium',
     documentation:
-      'The most records of one request. The task gets `consumer.override.max.poll.records` at once, by default 500.',
+      'Maximum number of records per request. The task receives up to `consumer.override.max.poll.records` at a time, 500 by default.',
     validate: atLeast(1),
   },
   {
@@ -172,7 +174,7 @@ const requestKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '5242880',
     importance: 'low',
-    documentation: 'A request ends before it grows beyond this size. -1: no limit.',
+    documentation: 'Maximum size of a request in bytes. -1 means no limit.',
     validate: atLeast(-1),
   },
   {
@@ -181,7 +183,7 @@ const requestKeys: readonly ConfigKey[] = [
     default: '30000',
     importance: 'low',
     documentation:
-      "How long one request may take. Confluent's default is 3 s, which a large request to a busy server exceeds.",
+      "Timeout for one request. Confluent's default is 3 s, which is too short for a large request to a busy server.",
     validate: atLeast(1),
   },
   {
@@ -189,7 +191,7 @@ const requestKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '180000',
     importance: 'low',
-    documentation: 'How long records may take with all new tries. Then the task fails and starts again later.',
+    documentation: 'Maximum time to write records, including retries. After that the task fails and restarts later.',
     validate: atLeast(1),
   },
   {
@@ -198,7 +200,7 @@ const requestKeys: readonly ConfigKey[] = [
     default: '5',
     importance: 'medium',
     documentation:
-      'How often the documents are sent again that a server was too busy for, or all of a request without an answer. Then the task fails and starts again later.',
+      'Maximum number of retries for documents rejected by an overloaded server, and for requests without a response. After that the task fails and restarts later.',
     validate: atLeast(0),
   },
   {
@@ -206,7 +208,7 @@ const requestKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '100',
     importance: 'low',
-    documentation: 'The pause before the first new try. It doubles with each one, up to a minute.',
+    documentation: 'The delay before the first retry. It doubles with each retry, up to one minute.',
     validate: atLeast(1),
   },
 ];

@@ -38,7 +38,7 @@ const batchSize: ConfigKey = {
   type: 'int',
   default: '2000',
   importance: 'low',
-  documentation: 'The most records that the task hands over at once.',
+  documentation: 'Maximum number of records that the task returns per poll.',
   validate: atLeast(1),
 };
 const validEncoding: NonNullable<ConfigKey['validate']> = (value) => {
@@ -60,7 +60,7 @@ const following: readonly ConfigKey[] = [
     default: 'utf-8',
     importance: 'medium',
     documentation:
-      'The encoding of files that do not tell theirs by a byte order mark. Records are UTF-8. Text in another encoding is warned of.',
+      'The encoding of files without a byte order mark. Records are written as UTF-8. Text in a different encoding causes a warning.',
     validate: validEncoding,
   },
   {
@@ -69,7 +69,7 @@ const following: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'A regular expression for the first line of a record; lines that do not match belong to the record before them. `^\\S` joins the indented lines of a stack trace. By default each line is a record.',
+      'A regular expression for the first line of a record. Lines that do not match are appended to the previous record. `^\\S` joins the indented lines of a stack trace. By default each line is a record.',
     validate: regularExpression,
   },
   {
@@ -78,7 +78,7 @@ const following: readonly ConfigKey[] = [
     default: '2000',
     importance: 'low',
     documentation:
-      'After this time without new lines a record of several lines is written as it is, and so is a last CSV row that has all its fields but no line ending.',
+      'How long to wait for more lines before writing a pending multiline record, or a last CSV row that has all its fields but no line ending.',
     validate: atLeast(1),
   },
   {
@@ -94,7 +94,7 @@ const following: readonly ConfigKey[] = [
     type: 'string',
     default: 'beginning',
     importance: 'medium',
-    documentation: 'Where to begin in a file that has never been read: beginning or end.',
+    documentation: 'Where to start in a file that has never been read: beginning or end.',
     validate: oneOf('beginning', 'end'),
   },
   {
@@ -102,7 +102,7 @@ const following: readonly ConfigKey[] = [
     type: 'long',
     default: '250',
     importance: 'low',
-    documentation: 'The pause before files are looked at again when none had new lines.',
+    documentation: 'The delay before files are checked again when none had new lines.',
     validate: atLeast(1),
   },
   {
@@ -119,7 +119,7 @@ const following: readonly ConfigKey[] = [
     default: '1000',
     importance: 'low',
     documentation:
-      'A rotated file is left when the new one has lines and this time has passed without lines in the old one.',
+      'The connector stops reading a rotated file once the new file has lines and the old one has been idle for this long.',
     validate: atLeast(0),
   },
 ];
@@ -130,7 +130,7 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'list',
     importance: 'high',
     documentation:
-      'Files to follow, separated by commas: paths, patterns with `*`, `?` and `**`, and folders, for all files in them. Rotated files (`app.log.1`, `app.log-20260131.gz`, `app.2026-01-31.log`) belong to the log that they come from.',
+      'Comma-separated files to follow: paths, patterns with `*`, `?` and `**`, or directories (all files in them). Rotated files (`app.log.1`, `app.log-20260131.gz`, `app.2026-01-31.log`) are treated as part of their original log.',
     validate: notEmpty,
   },
   {
@@ -138,7 +138,7 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'list',
     default: '',
     importance: 'medium',
-    documentation: 'Patterns of file names to leave out, separated by commas.',
+    documentation: 'Comma-separated patterns of file names to exclude.',
   },
   topic,
   batchSize,

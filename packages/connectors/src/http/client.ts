@@ -12,7 +12,7 @@ export const requestKeys: readonly ConfigKey[] = [
     name: 'http.url',
     type: 'string',
     importance: 'high',
-    documentation: 'The address.',
+    documentation: 'The URL.',
     validate: (value) => (/^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP address'),
   },
   {
@@ -20,7 +20,7 @@ export const requestKeys: readonly ConfigKey[] = [
     type: 'list',
     default: '',
     importance: 'medium',
-    documentation: 'More headers, separated by commas: `Accept: application/json, X-Team: shop`.',
+    documentation: 'Additional comma-separated headers: `Accept: application/json, X-Team: shop`.',
     validate: (value) =>
       [value]
         .flat()
@@ -35,14 +35,14 @@ export const requestKeys: readonly ConfigKey[] = [
     type: 'password',
     default: '',
     importance: 'high',
-    documentation: 'The header Authorization, as `Bearer TOKEN` or `Basic BASE64`.',
+    documentation: 'Value of the Authorization header, such as `Bearer TOKEN` or `Basic BASE64`.',
   },
   {
     name: 'http.timeout.ms',
     type: 'long',
     default: '30000',
     importance: 'medium',
-    documentation: 'How long one request may take.',
+    documentation: 'Timeout for one request.',
     validate: atLeast(1),
   },
   {
@@ -51,7 +51,7 @@ export const requestKeys: readonly ConfigKey[] = [
     default: '10',
     importance: 'medium',
     documentation:
-      'How often a request is tried again after no answer, or one with status 408, 425, 429 or 500 and above. Then the task fails and starts again later.',
+      'Maximum number of retries for a request that gets no response, or status 408, 425, 429, or 500 and above. After that the task fails and restarts later.',
     validate: atLeast(0),
   },
   {
@@ -59,7 +59,7 @@ export const requestKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '1000',
     importance: 'low',
-    documentation: 'The pause before the first new try. It doubles with each one; the header Retry-After is heeded.',
+    documentation: 'The delay before the first retry. It doubles with each retry. The Retry-After header is honored.',
     validate: atLeast(1),
   },
 ];

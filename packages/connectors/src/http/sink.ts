@@ -18,7 +18,7 @@ const keys: readonly ConfigKey[] = [
     type: 'string',
     default: 'POST',
     importance: 'medium',
-    documentation: 'The method of requests.',
+    documentation: 'The HTTP method.',
     validate: oneOf('POST', 'PUT', 'PATCH'),
   },
   contentKey,
@@ -27,7 +27,7 @@ const keys: readonly ConfigKey[] = [
     type: 'int',
     default: '500',
     importance: 'high',
-    documentation: 'The most records of one request.',
+    documentation: 'Maximum number of records per request.',
     validate: atLeast(1),
   },
   {
@@ -36,7 +36,7 @@ const keys: readonly ConfigKey[] = [
     default: 'array',
     importance: 'high',
     documentation:
-      'array sends a JSON array; lines a JSON value on each line; single one record alone for each request.',
+      'array sends a JSON array, lines sends one JSON value per line, and single sends one record per request.',
     validate: oneOf('array', 'lines', 'single'),
   },
 ];

@@ -24,7 +24,7 @@ const keys: readonly ConfigKey[] = [
       ? {
           ...key,
           documentation:
-            'The address to ask. `${offset}` stands for the last offset: `https://api.example.org/orders?after=${offset}`.',
+            'The URL to poll. `${offset}` is replaced by the last offset: `https://api.example.org/orders?after=${offset}`.',
         }
       : key,
   ),
@@ -35,7 +35,7 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      'Where in the answer the records are, such as `data.items`. By default the whole answer is a record, or an array of them.',
+      'Path to the records in the response, such as `data.items`. By default the whole response is a record or an array of records.',
   },
   {
     name: 'offset.field',
@@ -43,14 +43,14 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      "A record's field that grows, such as `id` or `updated_at`: records up to the last value are left out. By default each answer is written whole, unless the server says by ETag or Last-Modified that it is the same.",
+      'A record field whose value increases, such as `id` or `updated_at`. Records up to the last value seen are skipped. By default every response is written in full, unless ETag or Last-Modified shows that it is unchanged.',
   },
   {
     name: 'offset.initial',
     type: 'string',
     default: '',
     importance: 'medium',
-    documentation: 'What `${offset}` stands for at first.',
+    documentation: 'The initial value of `${offset}`.',
   },
   {
     name: 'key.field',
@@ -65,14 +65,14 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'Where in the answer the address of the next page is, such as `links.next`. It must be on the same server. By default the header `Link` says it, with `rel="next"`.',
+      'Path to the URL of the next page in the response, such as `links.next`. The URL must be on the same server. By default the `Link` header with `rel="next"` is used.',
   },
   {
     name: 'poll.interval.ms',
     type: 'long',
     default: '60000',
     importance: 'medium',
-    documentation: 'The pause between two questions.',
+    documentation: 'The delay between polls.',
     validate: atLeast(1),
   },
 ];

@@ -28,7 +28,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      'The tables to write, as NAMESPACE.TABLE, separated by commas. `${topic}` stands for the topic of a record, with its dots as underscores: `lake.${topic}` makes a table of each topic.',
+      "Comma-separated destination tables, as NAMESPACE.TABLE. `${topic}` is replaced by the record's topic, with dots changed to underscores: `lake.${topic}` writes one table per topic.",
     validate: (value, config) =>
       String(value) === '' && !isOn(config, 'iceberg.tables.dynamic-enabled')
         ? 'is needed, unless iceberg.tables.dynamic-enabled=true'
@@ -42,7 +42,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'A field of the value by which records are divided among the tables: a table gets those where it matches `iceberg.table.NAME.route-regex` as a whole. By default every table gets all records.',
+      'The value field used to route records. A table receives the records in which this field fully matches `iceberg.table.NAME.route-regex`. By default every table receives all records.',
   },
   {
     name: 'iceberg.tables.dynamic-enabled',
@@ -50,7 +50,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: 'false',
     importance: 'medium',
     documentation:
-      'Whether the field of `iceberg.tables.route-field` holds the name of the table. Records without it are left out.',
+      'Whether the field named by `iceberg.tables.route-field` holds the table name. Records without the field are skipped.',
     validate: (value, config) =>
       String(value) === 'true' && !config['iceberg.tables.route-field']
         ? 'needs iceberg.tables.route-field'
@@ -62,7 +62,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: 'false',
     importance: 'high',
     documentation:
-      'Whether tables that are missing are made, with the fields of the first records as columns. A number of a record without a schema gives a double.',
+      'Whether missing tables are created, with the fields of the first records as columns. Numbers in schemaless records become double columns.',
   },
   {
     name: 'iceberg.tables.evolve-schema-enabled',
@@ -70,7 +70,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: 'false',
     importance: 'high',
     documentation:
-      'Whether new fields become new optional columns, and int, float and decimal columns widen as schemas ask. Otherwise fields without a column are left out.',
+      'Whether new fields are added as optional columns, and int, float and decimal columns are widened as schemas require. Otherwise fields without a column are dropped.',
   },
   {
     name: 'iceberg.tables.default-partition-by',
@@ -78,7 +78,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'What new tables are partitioned by, such as `region, day(time)`: columns, or year, month, day, hour, bucket(COLUMN, N) and truncate(COLUMN, N) of them. Tables that are there keep their partitions.',
+      'Partitioning of new tables, such as `region, day(time)`: columns, or the transforms year, month, day, hour, bucket(COLUMN, N) and truncate(COLUMN, N). Existing tables keep their partitioning.',
     validate: (value) => {
       try {
         parsePartitionBy(String(value));
@@ -94,7 +94,7 @@ const tableKeys: readonly ConfigKey[] = [
     default: '300000',
     importance: 'high',
     documentation:
-      'How long records wait until they are in the table, which then has a new snapshot. The offsets of their partitions are in its summary and count more than those of the connector’s group, so that each record comes once.',
+      'Interval between commits, each of which creates a table snapshot. Partition offsets are stored in the snapshot summary and take precedence over those of the connector’s group, so each record is written exactly once.',
     validate: atLeast(0),
   },
   {
@@ -102,7 +102,7 @@ const tableKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '67108864',
     importance: 'medium',
-    documentation: 'The largest data file ends when all waiting rows of a task take about this much memory.',
+    documentation: "The largest data file is closed when a task's buffered rows use about this much memory.",
     validate: atLeast(1),
   },
 ];
@@ -113,14 +113,14 @@ const catalogKeys: readonly ConfigKey[] = [
     type: 'string',
     default: 'rest',
     importance: 'medium',
-    documentation: 'The kind of the catalog. Other properties of a REST catalog may follow `iceberg.catalog.` too.',
+    documentation: 'The catalog type. Other REST catalog properties can also be set with the prefix `iceberg.catalog.`.',
     validate: oneOf('rest'),
   },
   {
     name: `${CATALOG}uri`,
     type: 'string',
     importance: 'high',
-    documentation: 'The address of the REST catalog, without `/v1`.',
+    documentation: 'The URL of the REST catalog, without `/v1`.',
     validate: (value) => (/^https?:\/\/[^/]/.test(String(value)) ? undefined : 'must be an HTTP address'),
   },
   {
@@ -135,7 +135,7 @@ const catalogKeys: readonly ConfigKey[] = [
     type: 'password',
     default: '',
     importance: 'high',
-    documentation: '`ID:SECRET`, for which the catalog, or `iceberg.catalog.oauth2-server-uri`, gives a token.',
+    documentation: '`ID:SECRET`, exchanged for a token at the catalog or at `iceberg.catalog.oauth2-server-uri`.',
   },
   {
     name: `${CATALOG}token`,
@@ -149,7 +149,7 @@ const catalogKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '60000',
     importance: 'low',
-    documentation: 'How long one request to the catalog or the store may take.',
+    documentation: 'Timeout for one request to the catalog or the object store.',
     validate: atLeast(1),
   },
 ];

@@ -22,14 +22,14 @@ export const connectionKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'The broker knows the connector by it, and keeps messages for it. By default it is `barnabas-` and the name of the connector.',
+      'The MQTT client id, under which the broker keeps messages for the connector. By default it is `barnabas-` followed by the connector name.',
   },
   {
     name: 'mqtt.version',
     type: 'string',
     default: '5',
     importance: 'medium',
-    documentation: 'The version of the protocol: 5, or 3.1.1 for older brokers. Properties of messages need 5.',
+    documentation: 'The protocol version: 5, or 3.1.1 for older brokers. Message properties require 5.',
     validate: oneOf('5', '3.1.1'),
   },
   ...tlsKeys,

@@ -15,7 +15,7 @@ const keys: readonly ConfigKey[] = [
     type: 'string',
     default: '${topic}',
     importance: 'high',
-    documentation: "The MQTT topic for a record. `${topic}` stands for its topic's name, `${key}` for its key.",
+    documentation: "The MQTT topic to publish to. `${topic}` is replaced by the record's topic and `${key}` by its key.",
     validate: notEmpty,
   },
   {
@@ -24,7 +24,8 @@ const keys: readonly ConfigKey[] = [
     default: '1',
     importance: 'medium',
     documentation:
-      '1 waits until the broker has a message; 0 does not, and may lose some. A broker that only takes 0 gets 0.',
+      '1 waits for the broker to acknowledge each message; 0 does not, and may lose messages. If the broker ' +
+      'supports only 0, then 0 is used.',
     validate: oneOf('0', '1'),
   },
   {
@@ -33,7 +34,7 @@ const keys: readonly ConfigKey[] = [
     default: 'false',
     importance: 'medium',
     documentation:
-      'Whether the broker keeps the last message of each MQTT topic for new subscribers. A record without a value removes it.',
+      'Whether the broker retains the last message of each MQTT topic for new subscribers. A record with a null value clears it.',
   },
 ];
 

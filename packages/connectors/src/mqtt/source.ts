@@ -26,7 +26,7 @@ const keys: readonly ConfigKey[] = [
     name: 'mqtt.topics',
     type: 'list',
     importance: 'high',
-    documentation: 'MQTT topics to subscribe to, separated by commas, also with `+` and `#`.',
+    documentation: 'Comma-separated MQTT topics to subscribe to. The wildcards `+` and `#` are supported.',
     validate: notEmpty,
   },
   {
@@ -34,7 +34,7 @@ const keys: readonly ConfigKey[] = [
     type: 'string',
     importance: 'high',
     documentation:
-      'The topic for the records. `${topic}` stands for the MQTT topic, `${1}` for its first level and so on: `plant-${2}`.',
+      'The destination topic. `${topic}` is replaced by the MQTT topic, `${1}` by its first level, and so on: `plant-${2}`.',
     validate: notEmpty,
   },
   payloadKey,
@@ -44,7 +44,7 @@ const keys: readonly ConfigKey[] = [
     default: '604800',
     importance: 'medium',
     documentation:
-      'How long the broker keeps messages for a connector that is away. Version 3.1.1 leaves that to the broker.',
+      'How long the broker keeps messages while the connector is disconnected. With version 3.1.1 the broker decides.',
     validate: atLeast(0),
   },
   {
@@ -52,7 +52,7 @@ const keys: readonly ConfigKey[] = [
     type: 'int',
     default: '500',
     importance: 'low',
-    documentation: 'How many messages the broker may send before one is acknowledged.',
+    documentation: 'Maximum number of unacknowledged messages that the broker may send.',
     validate: (value) => (Number(value) >= 1 && Number(value) <= 65_535 ? undefined : 'must be between 1 and 65535'),
   },
 ];

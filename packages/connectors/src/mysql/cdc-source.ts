@@ -60,7 +60,7 @@ const keys: readonly ConfigKey[] = [
     default: '0',
     importance: 'low',
     documentation:
-      'The number of this connector among the replicas of the server, from 1 to 4294967295. Each needs its own. By default each run takes one at random.',
+      "This connector's server id, from 1 to 4294967295. It must be unique among the server's replicas. By default a random id is chosen on each start.",
     validate: (value) =>
       Number(value) >= 0 && Number(value) < 2 ** 32 ? undefined : 'must be between 1 and 4294967295',
   },

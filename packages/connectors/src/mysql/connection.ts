@@ -15,7 +15,7 @@ export const connectionKeys: readonly ConfigKey[] = [
     type: 'string',
     importance: 'high',
     documentation:
-      'The database: `mysql://HOST:PORT/DATABASE`, also with `jdbc:` before it. `?sslMode=VERIFY_IDENTITY` asks for TLS, `&sslCa=FILE` names whom to trust.',
+      'The database URL: `mysql://HOST:PORT/DATABASE`, with an optional `jdbc:` prefix. `?sslMode=VERIFY_IDENTITY` enables TLS, and `&sslCa=FILE` sets the trusted CA.',
     validate: (value, config) =>
       notEmpty(value, config) ??
       (SCHEME.test(String(value)) ? undefined : 'must begin with mysql:// or mariadb://') ??

@@ -27,7 +27,7 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'string',
     default: 'json',
     importance: 'high',
-    documentation: 'What the files hold: json (a JSON value on each line) or parquet.',
+    documentation: 'File format: json (one JSON value per line) or parquet.',
     validate: oneOf('json', 'parquet'),
   },
   contentKey,
@@ -37,7 +37,7 @@ const fileKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      "Folders for the time of records, such as `'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH`: text in quotes stays. By default there are none.",
+      "Time-based directory layout, such as `'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH`. Quoted text is literal. By default files are not partitioned by time.",
   },
   {
     name: 'timezone',
@@ -59,14 +59,14 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '',
     importance: 'low',
-    documentation: "The value's field with the time for `path.format`. By default it is the record's timestamp.",
+    documentation: "The value field that holds the time for `path.format`. By default the record's timestamp is used.",
   },
   {
     name: 'flush.size',
     type: 'int',
     default: '100000',
     importance: 'high',
-    documentation: 'A file ends with this number of records. They are kept in memory until then.',
+    documentation: 'A file is closed when it has this many records. They are buffered in memory until then.',
     validate: atLeast(1),
   },
   {
@@ -74,7 +74,7 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '67108864',
     importance: 'medium',
-    documentation: 'A file ends when its records take about this much memory.',
+    documentation: 'A file is closed when its records use about this much memory.',
     validate: atLeast(1),
   },
   {
@@ -82,7 +82,7 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '0',
     importance: 'medium',
-    documentation: "A file ends when this time has passed between its records' timestamps. 0: no limit.",
+    documentation: "A file is closed when its records' timestamps span this interval. 0 means no limit.",
     validate: atLeast(0),
   },
   {
@@ -90,7 +90,7 @@ const fileKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '600000',
     importance: 'high',
-    documentation: 'A file ends when its first record came this long ago. 0: no limit.',
+    documentation: 'A file is closed this long after its first record arrived. 0 means no limit.',
     validate: atLeast(0),
   },
 ];
@@ -100,7 +100,7 @@ const folderKeys: readonly ConfigKey[] = [
     name: 'directory',
     type: 'string',
     importance: 'high',
-    documentation: 'The folder to write below. Several workers need one that they share.',
+    documentation: 'The output directory. With several workers it must be shared by all of them.',
     validate: notEmpty,
   },
   ...fileKeys,

@@ -86,7 +86,7 @@ export const bucketKeys: readonly ConfigKey[] = [
     type: 'int',
     default: '10',
     importance: 'low',
-    documentation: 'How often a request is retried when the store is busy or unreachable.',
+    documentation: 'Maximum number of retries when the store is busy or unreachable.',
     validate: atLeast(0),
   },
   {
@@ -102,7 +102,7 @@ export const bucketKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '60000',
     importance: 'low',
-    documentation: 'The time limit of one request.',
+    documentation: 'Timeout for one request.',
     validate: atLeast(1),
   },
   // Confluent's keys that would change who writes, where, or what is stored.

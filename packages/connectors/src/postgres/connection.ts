@@ -12,7 +12,7 @@ export const connectionKeys: readonly ConfigKey[] = [
     type: 'string',
     importance: 'high',
     documentation:
-      'The database: `postgresql://HOST:PORT/DATABASE`, also with `jdbc:` before it. `?sslmode=verify-full` asks for TLS.',
+      'The database URL: `postgresql://HOST:PORT/DATABASE`, with an optional `jdbc:` prefix. `?sslmode=verify-full` enables TLS.',
     validate: (value, config) =>
       notEmpty(value, config) ??
       (/^(jdbc:)?postgres(ql)?:\/\//.test(String(value)) ? undefined : 'must begin with postgresql://'),

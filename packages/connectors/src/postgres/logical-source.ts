@@ -52,7 +52,7 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'The replication slot, made when it is not there. Each connector needs its own. Drop it when the connector is gone, or PostgreSQL keeps its log for ever. By default it is `barnabas_` and the name of the connector.',
+      'The replication slot, created if it does not exist. Each connector needs its own. Drop it after deleting the connector, or PostgreSQL retains its WAL indefinitely. By default it is `barnabas_` followed by the connector name.',
     validate: (value) => (/^[a-z0-9_]{0,63}$/.test(String(value)) ? undefined : 'may have small letters, digits and _'),
   },
   {
@@ -61,7 +61,7 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      'The publication, made when it is not there. By default it has the name of the slot. Tables without a replica identity are in a second one, NAME_inserts.',
+      'The publication, created if it does not exist. By default it has the name of the slot. Tables without a replica identity go in a second publication, NAME_inserts.',
   },
 ];
 

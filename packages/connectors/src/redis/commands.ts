@@ -13,7 +13,7 @@ export const dataKeys: readonly ConfigKey[] = [
     default: 'STREAM',
     importance: 'high',
     documentation:
-      "STRING, HASH or JSON keep the newest value of each key, and a record without a value deletes it. HASH has the value's fields, STRING has JSON unless the value is a text. STREAM appends the fields of each value to a stream, and leaves out records without a value.",
+      "STRING, HASH and JSON store the latest value of each key, and a null value deletes the key. HASH stores the value's fields; STRING stores JSON unless the value is a string. STREAM appends the fields of each value to a stream and skips null values.",
     validate: (value, config) => oneOf('STREAM', 'STRING', 'HASH', 'JSON')(String(value).toUpperCase(), config),
   },
   {
@@ -22,7 +22,7 @@ export const dataKeys: readonly ConfigKey[] = [
     default: '${topic}',
     importance: 'high',
     documentation:
-      "The name of the stream, or what stands before the records' keys: `orders:17`. `${topic}` stands for the topic's name. If it is empty, the record's key stands alone.",
+      'The stream name, or the prefix of the Redis keys, as in `orders:17`. `${topic}` is replaced by the topic name. If empty, the record key is used without a prefix.',
     validate: (value, config) =>
       String(value) === '' && (config['redis.type'] ?? 'STREAM').toUpperCase() === 'STREAM'
         ? 'must name a stream'
@@ -33,14 +33,14 @@ export const dataKeys: readonly ConfigKey[] = [
     type: 'string',
     default: ':',
     importance: 'low',
-    documentation: "What stands between `redis.keyspace` and a record's key.",
+    documentation: 'The separator between `redis.keyspace` and the record key.',
   },
   {
     name: 'redis.key.ttl',
     type: 'long',
     default: '-1',
     importance: 'medium',
-    documentation: 'After so many seconds without a new record a key is deleted. -1: never.',
+    documentation: 'Seconds after its last record at which a key expires. -1 means never.',
     validate: (value) => (Number(value) === -1 || Number(value) >= 1 ? undefined : 'must be -1 or at least 1'),
   },
   {
@@ -48,7 +48,7 @@ export const dataKeys: readonly ConfigKey[] = [
     type: 'long',
     default: '-1',
     importance: 'medium',
-    documentation: 'About so many entries of a stream are kept. -1: all.',
+    documentation: 'Approximate maximum number of entries kept in a stream. -1 means no limit.',
     validate: (value) => (Number(value) === -1 || Number(value) >= 1 ? undefined : 'must be -1 or at least 1'),
   },
 ];

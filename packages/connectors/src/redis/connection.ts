@@ -30,7 +30,7 @@ export const connectionKeys: readonly ConfigKey[] = [
     type: 'boolean',
     default: 'false',
     importance: 'low',
-    documentation: "Whether to take any certificate as the server's.",
+    documentation: "Whether to skip verification of the server's certificate.",
   },
   ...tlsKeys,
 ];

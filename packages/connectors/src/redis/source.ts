@@ -26,7 +26,7 @@ const keys: readonly ConfigKey[] = [
     name: 'redis.stream.name',
     type: 'list',
     importance: 'high',
-    documentation: 'The streams to read, separated by commas. Tasks share them.',
+    documentation: 'Comma-separated streams to read. They are divided among the tasks.',
     validate: notEmpty,
   },
   {
@@ -35,7 +35,7 @@ const keys: readonly ConfigKey[] = [
     default: '${stream}',
     importance: 'high',
     documentation:
-      'The topic for the records. `${stream}` stands for the name of the stream. The key of a record is the id of its entry, and the value has id, stream and, in body, the fields.',
+      "The destination topic. `${stream}` is replaced by the stream name. The record key is the entry id, and the value contains id, stream and body, which holds the entry's fields.",
     validate: notEmpty,
   },
   {
@@ -43,7 +43,7 @@ const keys: readonly ConfigKey[] = [
     type: 'string',
     default: '0-0',
     importance: 'medium',
-    documentation: 'The first start of the connector reads what comes after this id; `$` stands for the newest one.',
+    documentation: 'On its first start, the connector reads the entries after this id. `$` means the newest entry.',
     validate: (value) => (/^(\$|\d+(-\d+)?)$/.test(String(value)) ? undefined : 'must be an id such as 0-0, or $'),
   },
   {
@@ -52,14 +52,14 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'medium',
     documentation:
-      "A consumer group to read with, which is made if it is missing. Its other consumers get the other entries; those of this one begin with the connector's name. By default the connector reads all entries without a group, and writes nothing to the server.",
+      "A Redis consumer group to read with, created if it does not exist. Entries are shared with the group's other consumers; this connector's consumer names start with the connector name. By default the connector reads all entries without a group and writes nothing to the server.",
   },
   {
     name: 'redis.stream.count',
     type: 'int',
     default: '1000',
     importance: 'low',
-    documentation: 'The most entries of a stream that are read at once.',
+    documentation: 'Maximum number of entries read from a stream at a time.',
     validate: atLeast(1),
   },
 ];

@@ -11,7 +11,7 @@ export const payloadKey: ConfigKey = {
   default: 'json',
   importance: 'high',
   documentation:
-    'json gives the value of a JSON text, and other texts as they are; text gives each as text; bytes suits ByteArrayConverter. Text has the encoding that the content type of a message names, by default UTF-8; what is none in it stays bytes.',
+    "json parses JSON payloads and passes other text through; text treats every payload as text; bytes is for ByteArrayConverter. Text is decoded with the charset in the message's content type, UTF-8 by default. Payloads that cannot be decoded remain bytes.",
   validate: oneOf('json', 'text', 'bytes'),
 };
 

@@ -9,14 +9,14 @@ export const tlsKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '',
     importance: 'medium',
-    documentation: 'A PEM file with the certificates to trust. By default those of well-known authorities are.',
+    documentation: 'A PEM file with the certificates to trust. By default well-known CAs are trusted.',
   },
   {
     name: 'ssl.keystore.location',
     type: 'string',
     default: '',
     importance: 'medium',
-    documentation: "A PEM file with the client's certificate and its key, for servers that ask for one.",
+    documentation: 'A PEM file with the client certificate and key, for servers that require one.',
   },
 ];
 

@@ -40,7 +40,7 @@ const keys: readonly ConfigKey[] = [
     default: '127.0.0.1',
     importance: 'high',
     documentation:
-      'The address to listen on. 0.0.0.0 takes messages from other hosts, from every sender that reaches it.',
+      'The address to listen on. 0.0.0.0 accepts messages from any host that can reach it.',
   },
   {
     name: 'syslog.port',
@@ -55,7 +55,7 @@ const keys: readonly ConfigKey[] = [
     type: 'int',
     default: '65536',
     importance: 'low',
-    documentation: 'Of a longer message that comes over TCP the beginning is kept.',
+    documentation: 'Messages received over TCP are truncated to this many bytes.',
     validate: atLeast(480),
   },
   {
@@ -63,7 +63,7 @@ const keys: readonly ConfigKey[] = [
     type: 'int',
     default: '2000',
     importance: 'low',
-    documentation: 'The most records that the task hands over at once.',
+    documentation: 'Maximum number of records that the task returns per poll.',
     validate: atLeast(1),
   },
 ];

@@ -8,7 +8,7 @@ export const userKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '',
     importance: 'high',
-    documentation: 'The user, unless the address names one.',
+    documentation: 'The user, if the URL does not include one.',
   },
   {
     name: 'connection.password',
@@ -25,7 +25,7 @@ export const followKeys: readonly ConfigKey[] = [
     name: 'table.include.list',
     type: 'list',
     importance: 'high',
-    documentation: 'Tables to follow, separated by commas: NAME or SCHEMA.NAME, also with `*` and `?`.',
+    documentation: 'Comma-separated tables to capture, as NAME or SCHEMA.NAME. The wildcards `*` and `?` are supported.',
     validate: notEmpty,
   },
   {
@@ -33,7 +33,7 @@ export const followKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '',
     importance: 'high',
-    documentation: "Stands before the table's name in the topic's.",
+    documentation: 'Prefix added to the table name to form the topic name.',
   },
   {
     name: 'output',
@@ -41,7 +41,7 @@ export const followKeys: readonly ConfigKey[] = [
     default: 'rows',
     importance: 'high',
     documentation:
-      'rows writes each row as it is now, and a tombstone when it is deleted; changes writes before, after and op (r, c, u, d) as Debezium does.',
+      'rows writes the current state of each row, and a tombstone when it is deleted. changes writes Debezium-style events with before, after and op (r, c, u, d).',
     validate: oneOf('rows', 'changes'),
   },
   {
@@ -49,7 +49,7 @@ export const followKeys: readonly ConfigKey[] = [
     type: 'string',
     default: 'initial',
     importance: 'medium',
-    documentation: 'initial begins with the rows that are there; never begins with the next change.',
+    documentation: 'initial starts with a snapshot of the existing rows; never starts with the next change.',
     validate: oneOf('initial', 'never'),
   },
   {
@@ -65,7 +65,7 @@ export const followKeys: readonly ConfigKey[] = [
     type: 'int',
     default: '2000',
     importance: 'low',
-    documentation: 'The most changes that the task hands over at once.',
+    documentation: 'Maximum number of changes that the task returns per poll.',
     validate: atLeast(1),
   },
 ];

@@ -50,7 +50,7 @@ export const sinkKeys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      'The columns of the primary key, separated by commas. By default they are all fields of the key. A key that is one value needs a name for its column here.',
+      'Comma-separated primary key columns. By default all fields of the key are used. For a primitive key, give the name of its column here.',
     validate: (value, config) =>
       String(value) === '' && config['pk.mode'] === 'record_value' ? 'is needed with pk.mode=record_value' : undefined,
   },
@@ -59,7 +59,7 @@ export const sinkKeys: readonly ConfigKey[] = [
     type: 'boolean',
     default: 'false',
     importance: 'medium',
-    documentation: 'Whether a record without a value deletes its row. Needs `pk.mode=record_key`.',
+    documentation: 'Whether a record with a null value deletes its row. Requires `pk.mode=record_key`.',
     validate: (value, config) =>
       String(value) === 'true' && config['pk.mode'] !== 'record_key' ? 'needs pk.mode=record_key' : undefined,
   },
@@ -68,35 +68,35 @@ export const sinkKeys: readonly ConfigKey[] = [
     type: 'string',
     default: '${topic}',
     importance: 'medium',
-    documentation: 'The table for a topic, also as SCHEMA.NAME. `${topic}` stands for its name.',
+    documentation: 'The destination table, as NAME or SCHEMA.NAME. `${topic}` is replaced by the topic name.',
   },
   {
     name: 'fields.whitelist',
     type: 'list',
     default: '',
     importance: 'medium',
-    documentation: "The value's fields to write, separated by commas. By default all are.",
+    documentation: 'Comma-separated value fields to write. By default all fields are written.',
   },
   {
     name: 'auto.create',
     type: 'boolean',
     default: 'false',
     importance: 'medium',
-    documentation: "Whether to create tables that are missing, from the records' schemas.",
+    documentation: 'Whether to create missing tables from the record schemas.',
   },
   {
     name: 'auto.evolve',
     type: 'boolean',
     default: 'false',
     importance: 'medium',
-    documentation: 'Whether to add columns that are missing.',
+    documentation: 'Whether to add missing columns.',
   },
   {
     name: 'batch.size',
     type: 'int',
     default: '3000',
     importance: 'medium',
-    documentation: 'The most records of one transaction.',
+    documentation: 'Maximum number of records per transaction.',
     validate: atLeast(1),
   },
 ];

@@ -215,19 +215,19 @@ const last: Make = (type) =>
 export const AGGREGATES: readonly { readonly name: string; readonly text: string; readonly make: Make }[] = [
   {
     name: 'COUNT',
-    text: 'How many there are; COUNT(*) counts rows, COUNT(DISTINCT x) different values: exactly up to 511, then to about 1.6 %.',
+    text: 'The number of values. COUNT(*) counts rows. COUNT(DISTINCT x) is exact up to 511, then accurate to about 1.6%.',
     make: count,
   },
   { name: 'SUM', text: 'The sum. Values that are not finite numbers are ignored.', make: sum },
   { name: 'AVG', text: 'The mean. Values that are not finite numbers are ignored.', make: average },
-  { name: 'MIN', text: 'The least.', make: extreme(1) },
-  { name: 'MAX', text: 'The greatest.', make: extreme(-1) },
-  { name: 'BOOL_AND', text: 'Whether all are true.', make: ofTruths((a, b) => a && b) },
-  { name: 'BOOL_OR', text: 'Whether one is true.', make: ofTruths((a, b) => a || b) },
-  { name: 'FIRST', text: 'The value that came first.', make: first },
-  { name: 'LAST', text: 'The value that came last.', make: last },
+  { name: 'MIN', text: 'The minimum value.', make: extreme(1) },
+  { name: 'MAX', text: 'The maximum value.', make: extreme(-1) },
+  { name: 'BOOL_AND', text: 'Whether all values are true.', make: ofTruths((a, b) => a && b) },
+  { name: 'BOOL_OR', text: 'Whether any value is true.', make: ofTruths((a, b) => a || b) },
+  { name: 'FIRST', text: 'The first value.', make: first },
+  { name: 'LAST', text: 'The last value.', make: last },
   { name: 'COLLECT_LIST', text: 'Up to 1,000 values as an array.', make: listed(false) },
-  { name: 'COLLECT_SET', text: 'Up to 1,000 different values as an array.', make: listed(true) },
+  { name: 'COLLECT_SET', text: 'Up to 1,000 distinct values as an array.', make: listed(true) },
 ];
 const BY_NAME = new Map(AGGREGATES.map((one) => [one.name, one.make]));
 const ALIASES: Readonly<Record<string, string>> = {

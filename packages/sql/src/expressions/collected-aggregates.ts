@@ -55,7 +55,7 @@ const spread = (
 const COLLECTED: readonly CollectedAggregate[] = [
   {
     name: 'STRING_AGG',
-    text: 'The texts one after another, with a separator between them.',
+    text: 'Concatenates the values with a separator.',
     parameters: 2,
     result: () => VARCHAR,
     compute: (rows, types) =>
@@ -68,7 +68,7 @@ const COLLECTED: readonly CollectedAggregate[] = [
   },
   {
     name: 'ARRAY_AGG',
-    text: 'The values as an array, with those that are NULL.',
+    text: 'The values as an array, including NULLs.',
     parameters: 1,
     takesNull: true,
     result: (types) => ({ kind: 'ARRAY', element: firstOf(types) }),
@@ -77,16 +77,16 @@ const COLLECTED: readonly CollectedAggregate[] = [
   ...['JSON_AGG', 'JSONB_AGG'].map(
     (name): CollectedAggregate => ({
       name,
-      text: 'The values as an array of JSON.',
+      text: 'The values as a JSON array.',
       parameters: 1,
       takesNull: true,
       result: () => JSON_TYPE,
       compute: (rows, types) => rows.map(([value]) => toJson(value, firstOf(types))),
     }),
   ),
-  spread('VAR_SAMP', 'The variance of a sample.', (rows) => variance(rows, false)),
+  spread('VAR_SAMP', 'The sample variance.', (rows) => variance(rows, false)),
   spread('VAR_POP', 'The variance.', (rows) => variance(rows, true)),
-  spread('STDDEV_SAMP', 'The standard deviation of a sample.', (rows) => root(variance(rows, false))),
+  spread('STDDEV_SAMP', 'The sample standard deviation.', (rows) => root(variance(rows, false))),
   spread('STDDEV_POP', 'The standard deviation.', (rows) => root(variance(rows, true))),
 ];
 

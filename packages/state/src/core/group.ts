@@ -21,39 +21,39 @@ const beginning = custom<ShareReset>({
 export const shareGroupConfig = defineConfig({
   'share.delivery.count.limit': key(integer({ min: 1 }), {
     default: null,
-    doc: 'How often a record is delivered before it is given up.',
+    doc: 'Maximum number of delivery attempts for a record.',
   }),
   'share.record.lock.duration.ms': key(integer({ min: 1 }), {
     default: null,
-    doc: 'How long a consumer may take for a record.',
+    doc: 'How long a consumer may hold a record before it is redelivered.',
   }),
   'share.auto.offset.reset': key(beginning, {
     default: null,
-    doc: 'Where the group begins in partitions that are new to it.',
+    doc: 'Where the group starts in partitions for which it has no offset.',
   }),
   'share.isolation.level': key(enumeration(['read_committed', 'read_uncommitted']), {
     default: null,
-    doc: 'Whether records of open and aborted transactions are delivered too. They are not unless it is set.',
+    doc: 'Whether records of open and aborted transactions are also delivered. By default they are not.',
   }),
   'share.partition.max.record.locks': key(integer({ min: 1 }), {
     default: null,
-    doc: 'Records of one partition that the consumers of the group may have unacknowledged.',
+    doc: 'Maximum number of unacknowledged records per partition in the group.',
   }),
   'errors.deadletterqueue.topic.name': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'Where records go that are rejected, given up or expired.',
+    doc: 'Dead-letter topic for records that are rejected, exceed the delivery limit or expire.',
   }),
   'barnabas.share.order': key(enumeration(['key', 'none']), {
     default: null,
-    doc: 'Whether records of one key are delivered one after another.',
+    doc: 'Whether records with the same key are delivered one at a time, in order.',
   }),
   'barnabas.share.retry.backoff.ms': key(integer({ min: 0 }), {
     default: null,
-    doc: 'How long a released record waits before it is delivered again for the first time.',
+    doc: 'Delay before the first redelivery of a released record.',
   }),
   'barnabas.share.retry.backoff.max.ms': key(integer({ min: 1 }), {
     default: null,
-    doc: 'How long it waits at most, as it waits longer each time.',
+    doc: 'Maximum redelivery delay. The delay grows with each attempt.',
   }),
 });
 

@@ -38,7 +38,7 @@ export class Counts {
     });
     this.#commitSeconds = metrics.histogram({
       name: 'barnabas_streams_commit_seconds',
-      help: 'Time that the commits of all tasks took',
+      help: 'Time spent committing all tasks',
       buckets: COMMIT_SECONDS,
     });
   }

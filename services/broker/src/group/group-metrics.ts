@@ -32,16 +32,16 @@ export class GroupMetrics {
     );
     this.#rebalances = counter(
       'barnabas_group_rebalances_total',
-      'Target assignments made (consumer-group-rebalance-count).',
+      'Target assignments computed (consumer-group-rebalance-count).',
     );
     this.#loadSeconds = metrics.histogram({
       name: 'barnabas_group_load_seconds',
-      help: 'From the lead of a partition of __consumer_offsets to its first answer (partition-load-time).',
+      help: 'Time from becoming leader of a __consumer_offsets partition to the first response (partition-load-time).',
       buckets: LOAD_BUCKETS,
     });
     this.#heartbeatSeconds = metrics.histogram({
       name: 'barnabas_group_heartbeat_seconds',
-      help: 'From a heartbeat to its answer, without the time for which the member let it wait.',
+      help: 'Heartbeat latency, excluding the time that the member allowed the heartbeat to be held.',
       buckets: HEARTBEAT_BUCKETS,
     });
   }
@@ -74,18 +74,18 @@ export class GroupMetrics {
       metrics.sampled(
         {
           name: `barnabas_groups_${state.toLowerCase()}`,
-          help: `Groups coordinated here that are ${state} (consumer-group-count).`,
+          help: `Groups coordinated by this broker that are ${state} (consumer-group-count).`,
         },
         () => read.groups(state),
       );
     }
-    metrics.sampled({ name: 'barnabas_group_members', help: 'Members of groups coordinated here.' }, read.members);
+    metrics.sampled({ name: 'barnabas_group_members', help: 'Members of groups coordinated by this broker.' }, read.members);
     metrics.sampled(
       { name: 'barnabas_group_partitions_loading', help: 'Partitions of __consumer_offsets that are being loaded.' },
       read.loading,
     );
     metrics.sampled(
-      { name: 'barnabas_group_heartbeats_held', help: 'Heartbeats that wait for something to tell their members.' },
+      { name: 'barnabas_group_heartbeats_held', help: 'Heartbeats held until there is an update for their members.' },
       read.held,
     );
   }

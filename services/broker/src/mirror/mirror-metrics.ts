@@ -27,21 +27,21 @@ export class MirrorMetrics {
     };
     const name = 'barnabas_mirror_partitions';
     metrics.sampled(
-      { name, help: 'Mirror partitions that are followed here.' },
+      { name, help: 'Mirror partitions that this broker replicates from other clusters.' },
       count(() => true),
     );
     metrics.sampled(
-      { name: 'barnabas_mirror_partitions_failing', help: 'Mirror partitions that cannot follow their source now.' },
+      { name: 'barnabas_mirror_partitions_failing', help: 'Mirror partitions that currently cannot fetch from their source.' },
       count(({ error }) => error !== undefined),
     );
     metrics.sampled(
-      { name: 'barnabas_mirror_max_lag_records', help: 'The most records that a mirror partition lacks.' },
+      { name: 'barnabas_mirror_max_lag_records', help: 'Maximum lag of a mirror partition, in records.' },
       most((partition) => partition.progress().lag),
     );
     metrics.sampled(
       {
         name: 'barnabas_mirror_max_lag_seconds',
-        help: 'The longest time since a mirror partition last had everything that its source had.',
+        help: 'Maximum time since a mirror partition was last caught up with its source.',
       },
       most(({ behindMs }) => behindMs / 1000),
     );

@@ -15,32 +15,32 @@ const SAMPLED = {
   offlineReplicas: ['barnabas_offline_replicas', 'Replicas whose log has failed (OfflineReplicaCount).'],
   offlinePartitions: [
     'barnabas_offline_partitions',
-    'Partitions led here that nobody can write to, since the disk has failed or is full.',
+    'Partitions led by this broker that cannot be written to because the disk has failed or is full.',
   ],
   underMinIsr: [
     'barnabas_under_min_isr_partitions',
-    'Partitions led here with fewer in-sync replicas than min.insync.replicas (UnderMinIsrPartitionCount).',
+    'Partitions led by this broker whose ISR is smaller than min.insync.replicas (UnderMinIsrPartitionCount).',
   ],
   underReplicated: [
     'barnabas_under_replicated_partitions',
-    'Partitions led here whose in-sync replicas are not all (UnderReplicatedPartitions).',
+    'Partitions led by this broker that have an out-of-sync replica (UnderReplicatedPartitions).',
   ],
   atMinIsr: [
     'barnabas_at_min_isr_partitions',
-    'Partitions led here with exactly min.insync.replicas in sync (AtMinIsrPartitionCount).',
+    'Partitions led by this broker whose ISR size equals min.insync.replicas (AtMinIsrPartitionCount).',
   ],
-  maxLag: ['barnabas_replica_max_lag', 'Records that the follower furthest behind on this broker lacks (MaxLag).'],
-  purgatorySize: ['barnabas_produce_purgatory_size', 'Produce entries that wait for their acks (PurgatorySize).'],
-  producerIds: ['barnabas_producer_ids', 'Idempotent producers that partitions here remember (ProducerIdCount).'],
+  maxLag: ['barnabas_replica_max_lag', 'Maximum lag in records of the follower replicas on this broker (MaxLag).'],
+  purgatorySize: ['barnabas_produce_purgatory_size', 'Produce entries waiting for their acks (PurgatorySize).'],
+  producerIds: ['barnabas_producer_ids', 'Idempotent producers tracked by the partitions on this broker (ProducerIdCount).'],
   reassigning: [
     'barnabas_reassigning_partitions',
-    'Partitions led here whose replicas are being moved (ReassigningPartitions).',
+    'Partitions led by this broker that are being reassigned (ReassigningPartitions).',
   ],
   metadataOffset: [
     'barnabas_metadata_applied_offset',
     'End of the metadata log as applied by this broker (last-applied-record-offset).',
   ],
-  queuedRequestBytes: ['barnabas_queued_request_bytes', 'Bytes that wait for the disk; see queued.max.request.bytes.'],
+  queuedRequestBytes: ['barnabas_queued_request_bytes', 'Bytes waiting to be written to disk; see queued.max.request.bytes.'],
 } as const;
 
 export type SampledValues = Readonly<Record<keyof typeof SAMPLED, () => number>>;
@@ -90,11 +90,11 @@ export class BrokerMetrics {
     this.#bytesOut = counter('barnabas_bytes_out_total', 'Bytes of batches sent to consumers (BytesOutPerSec).');
     this.#bytesRejected = counter(
       'barnabas_bytes_rejected_total',
-      'Bytes of produce entries refused (BytesRejectedPerSec).',
+      'Bytes of rejected produce entries (BytesRejectedPerSec).',
     );
     this.#produceRequests = counter(
       'barnabas_produce_requests_total',
-      'Produce entries taken in (TotalProduceRequestsPerSec).',
+      'Produce entries received (TotalProduceRequestsPerSec).',
     );
     this.#failedProduceRequests = counter(
       'barnabas_failed_produce_requests_total',
@@ -113,22 +113,22 @@ export class BrokerMetrics {
     const none: readonly string[] = [];
     this.#isrShrinks = counter(
       'barnabas_isr_shrinks_total',
-      'In-sync sets that lost a replica (IsrShrinksPerSec).',
+      'ISR shrinks (IsrShrinksPerSec).',
       none,
     );
     this.#isrExpands = counter(
       'barnabas_isr_expands_total',
-      'In-sync sets that won a replica (IsrExpandsPerSec).',
+      'ISR expansions (IsrExpandsPerSec).',
       none,
     );
     this.#failedIsrUpdates = counter(
       'barnabas_failed_isr_updates_total',
-      'Changes of in-sync sets that the controller did not take (FailedIsrUpdatesPerSec).',
+      'ISR changes that the controller did not accept (FailedIsrUpdatesPerSec).',
       none,
     );
     this.#replicationBytesIn = counter(
       'barnabas_replication_bytes_in_total',
-      'Bytes of batches taken from leaders (ReplicationBytesInPerSec).',
+      'Bytes of batches received from leaders (ReplicationBytesInPerSec).',
       none,
     );
     this.#replicationBytesOut = counter(
@@ -138,7 +138,7 @@ export class BrokerMetrics {
     );
     this.#requestSeconds = metrics.histogram({
       name: 'barnabas_request_seconds',
-      help: 'From the arrival of a request to its answer (TotalTimeMs).',
+      help: 'Time from the arrival of a request to its response (TotalTimeMs).',
       labels: ['request'],
       buckets: REQUEST_BUCKETS,
     });
@@ -146,11 +146,11 @@ export class BrokerMetrics {
       metrics.histogram({ name, help, labels: ['request'], buckets: REQUEST_BUCKETS });
     this.#localSeconds = part(
       'barnabas_request_local_seconds',
-      'From the arrival of a produce entry until it was written here (LocalTimeMs).',
+      'Time from the arrival of a produce entry to its local write (LocalTimeMs).',
     );
     this.#remoteSeconds = part(
       'barnabas_request_remote_seconds',
-      'From then until the replicas that its acks ask for had it (RemoteTimeMs).',
+      'Time from the local write until the replicas required by acks have the entry (RemoteTimeMs).',
     );
   }
 

@@ -11,7 +11,7 @@ export class ShareMetrics {
   constructor(private readonly metrics: Metrics) {
     this.#delivered = metrics.counter({
       name: 'barnabas_share_records_delivered_total',
-      help: 'Records given to consumers of share groups, each delivery counted.',
+      help: 'Records delivered to share consumers, including redeliveries.',
     });
     this.#acknowledged = metrics.counter({
       name: 'barnabas_share_records_acknowledged_total',
@@ -20,12 +20,12 @@ export class ShareMetrics {
     });
     this.#dropped = metrics.counter({
       name: 'barnabas_share_records_dropped_total',
-      help: 'Records that share groups without a dead letter topic gave up, by cause: delivery_limit, rejected or expired.',
+      help: 'Records dropped by share groups without a dead letter topic, by cause: delivery_limit, rejected or expired.',
       labels: ['cause'],
     });
     this.#deadLettered = metrics.counter({
       name: 'barnabas_share_records_dead_lettered_total',
-      help: 'Records that share groups gave up for their dead letter topics, by cause: delivery_limit, rejected or expired.',
+      help: 'Records that share groups sent to dead letter topics, by cause: delivery_limit, rejected or expired.',
       labels: ['cause'],
     });
   }
@@ -48,8 +48,8 @@ export class ShareMetrics {
     readonly loading: () => number;
   }): void {
     const { metrics } = this;
-    metrics.sampled({ name: 'barnabas_share_groups', help: 'Share groups coordinated here.' }, read.groups);
-    metrics.sampled({ name: 'barnabas_share_consumers', help: 'Consumers of those groups.' }, read.consumers);
+    metrics.sampled({ name: 'barnabas_share_groups', help: 'Share groups coordinated by this broker.' }, read.groups);
+    metrics.sampled({ name: 'barnabas_share_consumers', help: 'Consumers in share groups coordinated by this broker.' }, read.consumers);
     metrics.sampled(
       { name: 'barnabas_share_partitions_loading', help: 'Partitions of __share_group_state that are being loaded.' },
       read.loading,

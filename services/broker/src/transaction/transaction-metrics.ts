@@ -9,7 +9,7 @@ export class TransactionMetrics {
   constructor(private readonly metrics: Metrics) {
     this.#ended = metrics.counter({
       name: 'barnabas_transactions_ended_total',
-      help: 'Transactions that this broker has decided, by outcome.',
+      help: 'Transactions committed or aborted by this coordinator, by outcome.',
       labels: ['outcome'],
     });
   }
@@ -23,9 +23,9 @@ export class TransactionMetrics {
 
   sample(read: { readonly ids: () => number; readonly ending: () => number; readonly loading: () => number }): void {
     const { metrics } = this;
-    metrics.sampled({ name: 'barnabas_transactional_ids', help: 'Transactional ids coordinated here.' }, read.ids);
+    metrics.sampled({ name: 'barnabas_transactional_ids', help: 'Transactional ids coordinated by this broker.' }, read.ids);
     metrics.sampled(
-      { name: 'barnabas_transactions_ending', help: 'Decided transactions whose partitions are still being told.' },
+      { name: 'barnabas_transactions_ending', help: 'Committing or aborting transactions whose markers are still being written.' },
       read.ending,
     );
     metrics.sampled(

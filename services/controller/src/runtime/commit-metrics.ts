@@ -11,12 +11,12 @@ export interface CommitMetrics {
 export function commitMetrics(metrics: Metrics): CommitMetrics {
   const seconds = metrics.histogram({
     name: 'barnabas_controller_quorum_commit_seconds',
-    help: 'From a decision of the active controller to its commit by the quorum (commit-latency-avg, commit-latency-max).',
+    help: 'Time from a decision by the active controller to its commit by the quorum (commit-latency-avg, commit-latency-max).',
     buckets: [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5],
   });
   const silent = metrics.counter({
     name: 'barnabas_controller_timed_out_brokers_total',
-    help: 'Brokers fenced because they were silent for broker.session.timeout.ms (TimedOutBrokerHeartbeatCount).',
+    help: 'Brokers fenced after sending no heartbeat for broker.session.timeout.ms (TimedOutBrokerHeartbeatCount).',
   });
   return {
     committed: (elapsedMs) => seconds.observe(elapsedMs / 1000),

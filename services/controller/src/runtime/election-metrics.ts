@@ -10,12 +10,12 @@ export interface ElectionMetrics {
 export function electionMetrics(metrics: Metrics): ElectionMetrics {
   const seconds = metrics.histogram({
     name: 'barnabas_controller_leader_election_seconds',
-    help: 'From the decision to the commit, once for each partition that got another leader (LeaderElectionRateAndTimeMs).',
+    help: 'Time from an election decision to its commit, per partition whose leader changed (LeaderElectionRateAndTimeMs).',
     buckets: [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5],
   });
   const unclean = metrics.counter({
     name: 'barnabas_controller_unclean_leader_elections_total',
-    help: 'Partitions that got a leader which may lack committed records (UncleanLeaderElectionsPerSec).',
+    help: 'Elections of a partition leader that may lack committed records (UncleanLeaderElectionsPerSec).',
   });
   return {
     elected(counts, elapsedMs) {

@@ -193,39 +193,39 @@ const isIn = (value: unknown, list: List): boolean =>
   value !== null && list.some((item) => item !== null && orderOf(item, value) === 0);
 
 export const ARRAYS: readonly FunctionDefinition[] = [
-  define('PARSE_JSON', 'text', 'What a text of JSON says; NULL if it is none.', fixed([VARCHAR], JSON_TYPE, parsed)),
-  define('TO_JSON', 'value', 'The value as a text of JSON.', toJsonText),
+  define('PARSE_JSON', 'text', 'Parses JSON text; NULL if it is not valid JSON.', fixed([VARCHAR], JSON_TYPE, parsed)),
+  define('TO_JSON', 'value', 'The value as JSON text.', toJsonText),
   define(
     'JSON_KEYS',
     'object',
-    'The names of its members.',
+    'The keys of the object.',
     fixed([JSON_TYPE], { kind: 'ARRAY', element: VARCHAR }, keys),
   ),
-  define('ARRAY_CONTAINS', 'array, value', 'Whether an element equals the value.', contains),
+  define('ARRAY_CONTAINS', 'array, value', 'Whether the array contains the value.', contains),
   define(
     'ARRAY_LENGTH',
     'array[, 1]',
-    'How many elements there are; NULL for none where the dimension is written.',
+    'The number of elements; NULL for an empty array if the dimension is given.',
     arrayLength,
   ),
   define(
     'CARDINALITY',
     'array',
-    'How many elements there are.',
+    'The number of elements.',
     counted((items) => items.length),
   ),
-  define('ARRAY_POSITION', 'array, value', 'Where the value is found first, counted from 1.', positionIn),
-  define('ARRAY_TO_STRING', 'array, separator[, null]', 'The elements as a text; what is NULL is left out.', joined),
-  define('STRING_TO_ARRAY', 'text, separator[, null]', 'The parts of a text as an array.', split),
+  define('ARRAY_POSITION', 'array, value', 'The 1-based index of the first occurrence of the value.', positionIn),
+  define('ARRAY_TO_STRING', 'array, separator[, null]', 'Joins the elements into a string, skipping NULLs.', joined),
+  define('STRING_TO_ARRAY', 'text, separator[, null]', 'Splits a string into an array.', split),
   define(
     'JSONB_ARRAY_LENGTH',
     'json',
-    'How many elements an array of JSON has.',
+    'The number of elements in a JSON array.',
     ofJson((value) => (Array.isArray(value) ? value.length : undefined), BIGINT),
   ),
   define('JSONB_TYPEOF', 'json', 'object, array, string, number, boolean or null.', ofJson(kindOf, VARCHAR)),
-  define('JSONB_BUILD_OBJECT', 'name, value, …', 'An object of JSON.', builtObject),
-  define('JSONB_BUILD_ARRAY', 'value, …', 'An array of JSON.', builtArray),
+  define('JSONB_BUILD_OBJECT', 'name, value, …', 'Builds a JSON object.', builtObject),
+  define('JSONB_BUILD_ARRAY', 'value, …', 'Builds a JSON array.', builtArray),
   define('TO_JSONB', 'value', 'The value as JSON.', (given, at) => as(given[0] as Compiled, JSON_TYPE, at)),
 ];
 
@@ -234,30 +234,30 @@ export const ARRAY_OPERATORS: readonly FunctionDefinition[] = [
   define(
     '@>',
     'value, other',
-    'It has all that the other one has.',
+    'Whether the first value contains the second.',
     compared((a, b) => b.every((one) => isIn(one, a)), hasAll),
   ),
   define(
     '&&',
     'array, other',
-    'They have an element in common.',
+    'Whether the arrays have an element in common.',
     compared(
       (a, b) => b.some((one) => isIn(one, a)),
       (a, b) => (b as List).some((one) => hasAll(a, [one])),
     ),
   ),
-  define('#>', 'json, path', 'What is at a path.', pathOf(false)),
-  define('#>>', 'json, path', 'What is at a path, as a text.', pathOf(true)),
+  define('#>', 'json, path', 'The value at a path.', pathOf(false)),
+  define('#>>', 'json, path', 'The value at a path, as text.', pathOf(true)),
   define(
     'ARRAY_LOWER',
     'array, 1',
-    'The number of the first element.',
+    'The index of the first element.',
     counted((items) => (items.length > 0 ? 1 : undefined), 2),
   ),
   define(
     'ARRAY_UPPER',
     'array, 1',
-    'The number of the last element.',
+    'The index of the last element.',
     counted((items) => items.length || undefined, 2),
   ),
 ];

@@ -77,24 +77,24 @@ const listed = (value: unknown): List | undefined => (Array.isArray(value) ? (va
 
 export const SETS: readonly FunctionDefinition[] = [
   define('UNNEST', 'array', 'A row for each element.', elements),
-  define('GENERATE_SERIES', 'from, to[, step]', 'A row for each number, or for each time.', series),
+  define('GENERATE_SERIES', 'from, to[, step]', 'A row for each number or timestamp in the series.', series),
   define('JSONB_ARRAY_ELEMENTS', 'json', 'A row for each element.', ofJson(JSON_TYPE, listed)),
   define(
     'JSONB_ARRAY_ELEMENTS_TEXT',
     'json',
-    'A row for each element, as a text.',
+    'A row for each element, as text.',
     ofJson(VARCHAR, (value) => listed(value)?.map((one) => cast(one, JSON_TYPE, VARCHAR))),
   ),
   define(
     'JSONB_OBJECT_KEYS',
     'json',
-    'A row for each name.',
+    'A row for each key.',
     ofJson(VARCHAR, (value) => (isObject(value) ? Object.keys(value) : undefined)),
   ),
-  define('GENERATE_SUBSCRIPTS', 'array, 1', 'A row for each place, counted from 1.', places),
+  define('GENERATE_SUBSCRIPTS', 'array, 1', 'A row for each 1-based index.', places),
 ];
 
 /** What only programs call. */
 export const CATALOG_SETS: readonly FunctionDefinition[] = [
-  define('_PG_EXPANDARRAY', 'array', 'A row for each element, with its place.', pairs),
+  define('_PG_EXPANDARRAY', 'array', 'A row for each element, with its index.', pairs),
 ];

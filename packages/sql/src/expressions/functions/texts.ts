@@ -93,27 +93,27 @@ export const TEXTS: readonly FunctionDefinition[] = [
   define(
     'UPPER',
     'text',
-    'In capitals.',
+    'Converts to uppercase.',
     fixed([VARCHAR], VARCHAR, (text: string) => text.toUpperCase()),
   ),
   define(
     'LOWER',
     'text',
-    'In small letters.',
+    'Converts to lowercase.',
     fixed([VARCHAR], VARCHAR, (text: string) => text.toLowerCase()),
   ),
-  define('TRIM', 'text[, characters]', 'Without blanks, or other characters, at both ends.', trim(true, true)),
-  define('LENGTH', 'value', 'Characters of a text, bytes of BYTES, elements of an array.', length),
+  define('TRIM', 'text[, characters]', 'Removes spaces, or the given characters, from both ends.', trim(true, true)),
+  define('LENGTH', 'value', 'The number of characters in a string, bytes in BYTES, or elements in an array.', length),
   define(
     'SUBSTRING',
     'text, start[, length]',
-    'A part, from a character counted from 1.',
+    'The substring that begins at a 1-based position.',
     fixed([VARCHAR, BIGINT, BIGINT], VARCHAR, substring, 1),
   ),
   define(
     'LEFT',
     'text, n',
-    'The first characters; with a minus, all but so many at the end.',
+    'The first n characters; if n is negative, all but the last -n.',
     fixed([VARCHAR, BIGINT], VARCHAR, (text: string, n: number) =>
       substring(text, 1, n < 0 ? Math.max(0, [...text].length + n) : n),
     ),
@@ -121,32 +121,32 @@ export const TEXTS: readonly FunctionDefinition[] = [
   define(
     'REPLACE',
     'text, what, by',
-    'Each occurrence replaced.',
+    'Replaces every occurrence of a substring.',
     fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, what: string, by: string) => replaced(text, what, by)),
   ),
-  define('CONCAT', 'value, …', 'All one after another; what is NULL is left out.', concat),
+  define('CONCAT', 'value, …', 'Concatenates the arguments, skipping NULLs.', concat),
   define(
     'SPLIT',
     'text, separator',
-    'The parts as an array.',
+    'Splits a string into an array.',
     fixed([VARCHAR, VARCHAR], { kind: 'ARRAY', element: VARCHAR }, (text: string, by: string) => text.split(by)),
   ),
   define(
     'SPLIT_PART',
     'text, separator, n',
-    'One part, counted from 1, or from the end with a minus.',
+    'The nth part, counting from 1, or from the end if n is negative.',
     fixed([VARCHAR, VARCHAR, BIGINT], VARCHAR, splitPart),
   ),
   define(
     'STARTS_WITH',
     'text, beginning',
-    'Whether the text begins so.',
+    'Whether the string starts with the prefix.',
     fixed([VARCHAR, VARCHAR], BOOLEAN, (text: string, start: string) => text.startsWith(start)),
   ),
   define(
     'POSITION',
     'text, what',
-    'Where it is found first, counted from 1; 0 if nowhere.',
+    'The 1-based position of the first occurrence, or 0 if there is none.',
     fixed([VARCHAR, VARCHAR], BIGINT, placeOf),
   ),
   define(
@@ -161,14 +161,14 @@ export const TEXTS: readonly FunctionDefinition[] = [
     'The SHA-256 digest in hexadecimal.',
     fixed([VARCHAR], VARCHAR, (text: string) => createHash('sha256').update(text).digest('hex')),
   ),
-  define('LTRIM', 'text[, characters]', 'Without blanks, or other characters, at the beginning.', trim(true, false)),
-  define('RTRIM', 'text[, characters]', 'Without blanks, or other characters, at the end.', trim(false, true)),
-  define('LPAD', 'text, length[, by]', 'Filled up at the beginning, or cut, to the length.', pad(true)),
-  define('RPAD', 'text, length[, by]', 'Filled up at the end, or cut, to the length.', pad(false)),
+  define('LTRIM', 'text[, characters]', 'Removes spaces, or the given characters, from the start.', trim(true, false)),
+  define('RTRIM', 'text[, characters]', 'Removes spaces, or the given characters, from the end.', trim(false, true)),
+  define('LPAD', 'text, length[, by]', 'Pads on the left, or truncates, to the given length.', pad(true)),
+  define('RPAD', 'text, length[, by]', 'Pads on the right, or truncates, to the given length.', pad(false)),
   define(
     'RIGHT',
     'text, n',
-    'The last characters; with a minus, all but so many at the beginning.',
+    'The last n characters; if n is negative, all but the first -n.',
     fixed([VARCHAR, BIGINT], VARCHAR, (text: string, n: number) => {
       const all = [...text];
       return (n < 0 ? all.slice(-n) : all.slice(Math.max(0, all.length - n))).join('');
@@ -177,7 +177,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
   define(
     'REPEAT',
     'text, n',
-    'The text so many times.',
+    'Repeats the string n times.',
     fixed([VARCHAR, BIGINT], VARCHAR, (text: string, n: number) => {
       checkLength(text.length * Math.max(0, n));
       return text.repeat(Math.max(0, n));
@@ -186,7 +186,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
   define(
     'TRANSLATE',
     'text, characters, others',
-    'Each of the characters replaced by the one in its place among the others, or left out.',
+    'Replaces each of the characters with the corresponding one in others, or removes it if there is none.',
     fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, from: string, to: string) => {
       const [characters, others] = [[...from], [...to]];
       const replace = (one: string): string => {
@@ -199,13 +199,13 @@ export const TEXTS: readonly FunctionDefinition[] = [
   define(
     'REVERSE',
     'text',
-    'The characters from the last to the first.',
+    'Reverses the characters.',
     fixed([VARCHAR], VARCHAR, (text: string) => [...text].reverse().join('')),
   ),
   define(
     'INITCAP',
     'text',
-    'Each word with a capital.',
+    'Capitalizes each word.',
     fixed([VARCHAR], VARCHAR, (text: string) =>
       text.toLowerCase().replace(/[\p{L}\p{N}]+/gu, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
     ),
@@ -213,37 +213,37 @@ export const TEXTS: readonly FunctionDefinition[] = [
   define(
     'CONCAT_WS',
     'separator, value, …',
-    'All with the separator between them; what is NULL is left out.',
+    'Joins the values with the separator, skipping NULLs.',
     concatWith,
   ),
   define(
     'OCTET_LENGTH',
     'text',
-    'How many bytes it has in UTF-8.',
+    'The length in UTF-8 bytes.',
     fixed([VARCHAR], BIGINT, (text: string) => Buffer.byteLength(text)),
   ),
   define(
     'ASCII',
     'text',
-    'The number of the first character.',
+    'The code point of the first character.',
     fixed([VARCHAR], BIGINT, (text: string) => text.codePointAt(0) ?? 0),
   ),
   define(
     'CHR',
     'number',
-    'The character of that number.',
+    'The character with the given code point.',
     fixed([BIGINT], VARCHAR, (code: number) => (code > 0 && code <= 0x10ffff ? String.fromCodePoint(code) : undefined)),
   ),
   define(
     'REGEXP_LIKE',
     'text, pattern[, flags]',
-    'Whether a regular expression matches; the flag i ignores capitals.',
+    'Whether a regular expression matches; the flag i ignores case.',
     fixed([VARCHAR, VARCHAR, VARCHAR], BOOLEAN, matches, 1),
   ),
   define(
     'REGEXP_REPLACE',
     'text, pattern, by[, flags]',
-    'The first match of a regular expression replaced; with the flag g each.',
+    'Replaces the first match of a regular expression, or every match with the flag g.',
     fixed([VARCHAR, VARCHAR, VARCHAR, VARCHAR], VARCHAR, replacedByPattern, 1),
   ),
 ];

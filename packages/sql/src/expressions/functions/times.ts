@@ -119,13 +119,13 @@ export const TIMES: readonly FunctionDefinition[] = [
   define(
     'ADD_MONTHS',
     'time, n',
-    'The same day and time so many months later, or the last day of that month.',
+    'Adds n months, using the last day of the month if the day does not exist.',
     fixed([TIMESTAMP, BIGINT], TIMESTAMP, addMonths),
   ),
   define(
     'TO_TIMESTAMP',
     'number',
-    'The time so many seconds, milliseconds, microseconds or nanoseconds after 1970; its size tells the unit.',
+    'Converts seconds, milliseconds, microseconds or nanoseconds since 1970 to a timestamp; the unit is inferred from the magnitude.',
     fixed([DOUBLE], TIMESTAMP, (count: number) =>
       Number.isInteger(count) ? convert(count, TIMESTAMP) : Math.round(count * 1_000),
     ),
@@ -139,7 +139,7 @@ export const TIMES: readonly FunctionDefinition[] = [
   define(
     'TO_CHAR',
     'time, pattern',
-    "As a text, by a pattern such as 'YYYY-MM-DD HH24:MI:SS'.",
+    "Formats a timestamp with a pattern such as 'YYYY-MM-DD HH24:MI:SS'.",
     fixed([TIMESTAMP, VARCHAR], VARCHAR, (time: number, pattern: string) => shownTime(new Date(time), pattern)),
   ),
 ];
