@@ -21,7 +21,7 @@ const keys: readonly ConfigKey[] = [
     default: '',
     importance: 'high',
     documentation:
-      'The exchange. The default exchange routes each message to the queue named by its routing key.',
+      'The exchange. If not set, the default exchange routes each message to the queue named by its routing key.',
   },
   {
     name: 'amqp.routing.key',
