@@ -1,4 +1,4 @@
-/** __share_group_state, as the configuration says that it is made. */
+/** Defines __share_group_state from the broker's configuration. */
 import { SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
 import type { BrokerConfig } from '../config.js';
 import { InternalTopic } from '../coordinator/internal-topic.js';

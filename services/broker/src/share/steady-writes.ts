@@ -1,12 +1,12 @@
 /**
- * What a share coordinator must write down before its consumers can go on. Its log may take nothing for a while: too few
- * replicas are in sync, or the disk is slow. Then the coordinator keeps its locks and its consumers, as Kafka's share
- * partitions do, and asks again; only the end of its leadership ends them.
+ * Retries the writes that a share coordinator must make before its consumers can continue. The log may temporarily
+ * reject writes, because too few replicas are in sync or the disk is slow. The coordinator then keeps its locks and
+ * consumers, as Kafka's share partitions do, and retries. Only the loss of leadership ends them.
  *
- * Acknowledgements come before everything else that waits. Otherwise:
- *   1. A consumer accepts a record, and the log refuses it.
- *   2. The record's lock ends.
- *   3. The log takes records again. If the end of the lock were written first, another consumer would repeat the work.
+ * Acknowledgements are retried before any other pending work. Otherwise:
+ *   1. A consumer accepts a record, and the log rejects the write.
+ *   2. The record's lock expires.
+ *   3. The log recovers. If the lock expiry were written first, another consumer would repeat the work.
  */
 import { deferred } from '@barnabas/common';
 import type { Timer, Timers } from '@barnabas/common';
@@ -23,27 +23,30 @@ export interface SteadyWritesOptions {
   readonly runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
   readonly log: CoordinatorLog;
   readonly timers: Timers;
-  /** The log may take records again, and has taken all that waited here. */
+  /** Called when all queued writes have succeeded and the log may accept more. */
   readonly onRetried: () => void;
-  /** The log has taken a decision that gives these records up. */
+  /** Called when a decision that gives up these records has been appended. */
   readonly onGivenUp?: (givenUp: readonly GivenUp[]) => void;
 }
 
 const RETRY_MS = 250;
 
 export class SteadyWrites {
-  /** Each says whether the log has taken it, or never will. */
+  /** Each callback retries a write, and returns true if it succeeded or failed permanently. */
   #waiting: (() => boolean)[] = [];
   #retry: Timer | undefined;
 
   constructor(private readonly options: SteadyWritesOptions) {}
 
-  /** The log has refused something a moment ago: what can wait need not ask it. */
+  /** The log has just rejected a write, so deferrable writes should wait. */
   get isPaused(): boolean {
     return this.#retry !== undefined;
   }
 
-  /** Decides again until it is written, then waits until it is committed. Rejects with what the shard refuses, and when the coordinator moves. */
+  /**
+   * Repeats the decision until it is written, then waits until it is committed. Rejects with the shard's error, or if
+   * the coordinator moves.
+   */
   async request<T>(decide: Decide<T>): Promise<T> {
     const { runtime } = this.options;
     let outcome = this.decide(decide);
@@ -59,7 +62,7 @@ export class SteadyWrites {
     return runtime.committed(outcome, { isPatient: true });
   }
 
-  /** Undefined: the log takes nothing now, and nothing has changed. */
+  /** Returns undefined if the log is rejecting writes, in which case nothing has changed. */
   decide<T>(decide: Decide<T>): Outcome<T> | undefined {
     const { runtime, log } = this.options;
     const { logEndOffset } = log;
@@ -70,7 +73,7 @@ export class SteadyWrites {
       return decision;
     });
     if (outcome.kind === 'answer' && givenUp !== undefined) this.options.onGivenUp?.(givenUp);
-    // Of a decision that is written in part, the same question would get another answer.
+    // A partially written decision cannot be retried, because the same request would now have a different result.
     const isRefused =
       outcome.kind === 'failed' &&
       outcome.error.errorName === 'COORDINATOR_NOT_AVAILABLE' &&
@@ -81,7 +84,7 @@ export class SteadyWrites {
     return undefined;
   }
 
-  /** Asks the log again, in order. */
+  /** Retries the queued writes in order. */
   retry(): void {
     this.#retry?.cancel();
     this.#retry = undefined;
@@ -89,7 +92,7 @@ export class SteadyWrites {
     if (!this.isPaused) this.options.onRetried();
   }
 
-  /** After the shard has stopped: everything that waits is answered with its error. */
+  /** Call after the shard has stopped. Fails all queued writes with its error. */
   stop(): void {
     this.#retry?.cancel();
     this.#retry = undefined;

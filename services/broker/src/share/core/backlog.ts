@@ -1,10 +1,11 @@
 /**
- * Infers which of the records that were pushed to a consumer it has started. Only those are charged a delivery attempt
+ * Infers which of the records pushed to a consumer it has started processing. Only those are charged a delivery attempt
  * when their lock expires or the stream breaks. The others were merely prefetched.
  *
- * Consumers start records in the order in which they receive them. A record is therefore started if it is the oldest
- * delivery that the consumer has not answered, or if the consumer has answered it or a later one. Deliveries stay in the
- * backlog after their lock has expired, because the consumer still has them: one that hangs on a record starts no other.
+ * Consumers start records in the order in which they receive them. A record is therefore started if it is the
+ * consumer's oldest unacknowledged delivery, or if the consumer has acknowledged it or a later one. Deliveries stay in
+ * the backlog after their lock has expired, because the consumer still has them: one that hangs on a record starts no
+ * other.
  */
 
 /** The part of a record's state that a backlog uses. */
@@ -12,15 +13,15 @@ export interface Pushed {
   readonly partition: object;
   readonly offset: number;
   readonly holder: { readonly backlog: Backlog } | undefined;
-  /** The backlog of the consumer that has answered this delivery of the record, or a later record. */
+  /** The backlog of the consumer that has acknowledged this delivery of the record, or a later record. */
   passedBy: Backlog | undefined;
 }
 
-/** Bounds the backlog of a consumer that never answers. Records that are pushed beyond it do not count as started. */
+/** Bounds the backlog of a consumer that never acknowledges. Records pushed beyond it do not count as started. */
 const MAX_DELIVERIES = 30_000;
 
 export class Backlog {
-  /** Unanswered deliveries from `#head` on, oldest first. A record appears once for each time that it was pushed. */
+  /** Unacknowledged deliveries from `#head` on, oldest first. A record appears once for each time it was pushed. */
   #deliveries: Pushed[] = [];
   #head = 0;
 

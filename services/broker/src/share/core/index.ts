@@ -1,4 +1,4 @@
-/** The coordinator of share groups, pure: see share-shard.ts. */
+/** The pure core of the share group coordinator. See share-shard.ts. */
 export { Backlog } from './backlog.js';
 export { PAGE_RECORDS } from './progress.js';
 export * from './record.js';

@@ -1,8 +1,8 @@
 /**
- * Offsets by a number: by the time at which they are due, or by themselves. A binary heap in two typed arrays, so that
- * a million records that wait cost 16 bytes each and one timer.
+ * A priority queue of offsets, ranked by due time or by the offset itself. It is a binary heap in two typed arrays, so
+ * a million waiting records cost 16 bytes each and a single timer.
  *
- * An offset may stand in it twice, and may have become void: callers of pop() check that.
+ * Entries may be duplicated or stale. Callers of pop() must check for that.
  */
 const FIRST_SIZE = 64;
 
@@ -15,7 +15,7 @@ export class OffsetIndex {
     return this.#size;
   }
 
-  /** The lowest rank; Infinity where there is none. */
+  /** The lowest rank, or Infinity if the queue is empty. */
   get firstRank(): number {
     return this.#size === 0 ? Infinity : (this.#ranks[0] as number);
   }
@@ -33,7 +33,7 @@ export class OffsetIndex {
     this.#offsets[at] = offset;
   }
 
-  /** The offset of the lowest rank, taken out; undefined where there is none. */
+  /** Removes and returns the offset with the lowest rank, or undefined if the queue is empty. */
   pop(): number | undefined {
     if (this.#size === 0) return undefined;
     const first = this.#offsets[0];

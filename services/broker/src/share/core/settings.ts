@@ -1,4 +1,4 @@
-/** Settings of share groups: what the operator has set for all, and what consumers have set for one. */
+/** Share group settings: the broker-wide defaults and limits, and the per-group values that consumers set. */
 import { growingPauseMs } from '@barnabas/common';
 import { isInternalTopic, topicNameProblem } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -23,22 +23,22 @@ export interface ShareDefaults {
   readonly maxRecordLocksLimits: Limits;
 }
 
-/** How long a topic keeps its records. */
+/** A topic's retention. */
 export interface TopicLife {
-  /** retention.ms; Infinity where records do not go by time. */
+  /** retention.ms, or Infinity if there is no time-based retention. */
   readonly retentionMs: number;
-  /** Records go by size or by their keys too: nobody knows when. */
+  /** Records are also removed by size-based retention or compaction, at unpredictable times. */
   readonly isUncertain: boolean;
 }
 
-/** What one group may have of a setting; both included. */
+/** The inclusive range allowed for a group's setting. */
 export interface Limits {
   readonly min: number;
   readonly max: number;
 }
 
 const MAX_DELIVERY_COUNT_LIMIT = 10_000;
-/** No consumer may ask for more, whatever the limits are. */
+/** An upper bound on the durations that consumers may request, regardless of the configured limits. */
 const MAX_MS = 7 * 24 * 3_600_000;
 
 export const DEFAULT_SHARE_SETTINGS: ShareDefaults = Object.freeze({
@@ -52,29 +52,29 @@ export const DEFAULT_SHARE_SETTINGS: ShareDefaults = Object.freeze({
   maxRecordLocksLimits: { min: 1, max: 2 ** 31 - 1 },
 });
 
-/** With every default filled in. */
+/** A group's effective settings, with all defaults applied. */
 export interface ShareSettings {
   readonly deliveryCountLimit: number;
   readonly recordLockDurationMs: number;
   readonly retryBackoffMs: number;
   readonly retryBackoffMaxMs: number;
-  /** Empty: none. */
+  /** Empty if there is none. */
   readonly deadLetterTopic: string;
   readonly ordersByKey: boolean;
   readonly start: ShareStartPoint;
-  /** Records of transactions that are open or were aborted, too. */
+  /** Also deliver records of open and aborted transactions. */
   readonly readsUncommitted: boolean;
-  /** Records of one partition that consumers may have. */
+  /** Maximum number of records that consumers may hold from one partition. */
   readonly maxRecordLocks: number;
 }
 
-/** Where a group begins in partitions of topics that it has not consumed yet. */
+/** Where a group starts in the partitions of topics that it has not consumed before. */
 export type ShareStartPoint = 'earliest' | 'latest' | { readonly maxAgeMs: number };
 
 const DEFAULT_RETRY_BACKOFF_MS = 1_000;
 const DEFAULT_RETRY_BACKOFF_MAX_MS = 60_000;
 
-/** Held to the limits: what consumers ask for, and what was set before there was a limit. */
+/** Applies defaults and clamps to the limits, both consumers' values and values set before a limit existed. */
 export function settingsOf(given: v1.ShareGroupSettings | undefined, defaults: ShareDefaults): ShareSettings {
   const retryBackoffMs = given?.retryBackoffMs ?? DEFAULT_RETRY_BACKOFF_MS;
   return {
@@ -108,7 +108,7 @@ function within({ min, max }: Limits, value: number): number {
   return Math.min(max, Math.max(min, value));
 }
 
-/** What consumers have given, except where the operator has set something else. */
+/** Merges the consumers' settings with the operator's, which take precedence. */
 export function withConfig(
   given: v1.ShareGroupSettings | undefined,
   config: v1.ShareGroupSettings | undefined,
@@ -129,7 +129,7 @@ export function withConfig(
   };
 }
 
-/** Throws INVALID_CONFIG for what an operator may not set. Consumers may ask for it, and get what is nearest. */
+/** Throws INVALID_CONFIG if an operator's value is out of range. Consumers' values are clamped instead. */
 export function checkLimits(config: v1.ShareGroupSettings, defaults: ShareDefaults): void {
   const { deliveryCountLimits, recordLockDurationLimits, maxRecordLocksLimits } = defaults;
   checkLimit('delivery.count.limit', config.deliveryCountLimit, deliveryCountLimits);
@@ -166,7 +166,7 @@ function checkRange(name: string, value: number, max: number): void {
   throw new BarnabasError('INVALID_CONFIG', `${name} is ${value}; it may be 0 (the default) to ${max}`);
 }
 
-/** The pause before the next delivery: doubles with each that has ended. */
+/** The backoff before the next delivery. It doubles with each failed attempt. */
 export function retryPauseMs({ retryBackoffMs, retryBackoffMaxMs }: ShareSettings, deliveries: number): number {
   return growingPauseMs({ minMs: retryBackoffMs, maxMs: retryBackoffMaxMs }, deliveries);
 }

@@ -1,13 +1,13 @@
 /**
- * Keys whose last record was done with, or came back, by records of the coordinator's log that may not be committed yet:
- * the next record with such a key rests on them.
+ * Tracks keys whose latest record was finished or released by a possibly uncommitted write to the coordinator's log.
+ * Delivery of the next record with such a key depends on that write.
  *
- * Two generations: a key is forgotten when all that was in the log at a time after its change is committed.
+ * Keys are kept in two generations. A key is dropped once a log end offset sampled after its change is committed.
  */
 export class UnsettledKeys {
   #older = new Set<number>();
   #newer = new Set<number>();
-  /** When the high watermark is there, `older` is committed. */
+  /** The changes in `older` are committed once the high watermark reaches this offset. */
   #olderEndOffset = 0;
 
   add(keyHash: number): void {
@@ -18,7 +18,7 @@ export class UnsettledKeys {
     return this.#newer.has(keyHash) || this.#older.has(keyHash);
   }
 
-  /** All changes so far stand below the log end. */
+  /** All changes so far must be below `logEndOffset`. */
   settle(highWatermark: number, logEndOffset: number): void {
     if (highWatermark >= logEndOffset) this.#newer.clear();
     if (highWatermark < this.#olderEndOffset) return;
