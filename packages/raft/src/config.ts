@@ -18,7 +18,7 @@ export const RAFT_DEFAULTS: RaftConfig = {
   snapshotWindowChunks: 8,
 };
 
-/** Elections are counted in ticks; the finer they are, the rarer two nodes stand at the same time. */
+/** Election timeouts are counted in ticks. Finer ticks make simultaneous candidacies less likely. */
 const TICKS_PER_HEARTBEAT = 4;
 
 export interface Ticks {

@@ -1,6 +1,6 @@
 /**
- * What goes between two nodes: messages of the core; the pieces of a snapshot, which the core knows
- * only as a mark (index and term); and how a node without a vote makes itself known.
+ * The messages between nodes: core messages, snapshot chunks (the core knows only a snapshot's index and term), and the
+ * announcements of non-voters.
  */
 import type { Configuration, Member, Message, SnapshotMark } from './core/index.js';
 
@@ -12,27 +12,27 @@ interface Envelope {
   readonly term: number;
 }
 
-/** A piece of the leader's snapshot. A few are on their way at a time. */
+/** A chunk of the leader's snapshot. Several can be in flight at once. */
 export interface SnapshotChunk extends Envelope {
   readonly type: 'snapshotChunk';
   readonly snapshot: SnapshotMark;
   /** As of the snapshot. */
   readonly configuration: Configuration;
-  /** From 0. */
+  /** The chunk's sequence number, starting at 0. */
   readonly sequence: number;
   readonly last: boolean;
   readonly records: readonly Uint8Array[];
 }
 
-/** The follower has got pieces, on disk or about to be. */
+/** Acknowledges chunks that are on the follower's disk or about to be. */
 export interface SnapshotChunkResponse extends Envelope {
   readonly type: 'snapshotChunkResponse';
   readonly snapshot: SnapshotMark;
-  /** The first piece that the follower has not got. 0 after later numbers makes the sender give this transfer up. */
+  /** The first chunk that the follower lacks. A 0 after higher numbers makes the sender abandon the transfer. */
   readonly nextSequence: number;
 }
 
-/** Sent by a node without a vote to an address: "I follow; send me the log if you lead." */
+/** Sent by a non-voter to an address, to request the log if the recipient is the leader. */
 export interface Announce {
   readonly type: 'announce';
   readonly from: number;
@@ -40,7 +40,7 @@ export interface Announce {
   readonly term: number;
   /** The receiver's address; the sender may not know which node is there. */
   readonly toEndpoint: string;
-  /** Where the sender is reached. */
+  /** The sender's address. */
   readonly endpoint: string;
 }
 
@@ -52,5 +52,5 @@ export interface AnnounceResponse extends Envelope {
 
 export type PeerMessage = Message | SnapshotChunk | SnapshotChunkResponse | Announce | AnnounceResponse;
 
-/** What a transport carries: an installSnapshot is sent as pieces, and made of the last one. */
+/** The messages that a transport carries. An installSnapshot is sent as chunks and rebuilt from the last one. */
 export type CarriedMessage = Exclude<PeerMessage, { type: 'installSnapshot' }>;

@@ -1,4 +1,4 @@
-/** Starts a node: checks what it is given, formats a new disk, reads it, restores the state machine, and lets it run. */
+/** Starts a node: validates the options, formats a new disk, recovers the log, and restores the state machine. */
 import { BarnabasError } from '@barnabas/protocol';
 import { checkedConfig, ticksOf } from './config.js';
 import { isPlainText, RaftCore, Rules } from './core/index.js';
@@ -8,18 +8,18 @@ import { RaftStorage } from './storage/raft-storage.js';
 import { readIdentity } from './storage/recovery.js';
 import type { RaftNode, RaftOptions } from './types.js';
 
-/** For the simulator alone: parts of a node that it breaks to see its checkers find that. */
+/** Simulator only: parts that can be replaced with faulty ones to verify the checkers. */
 export interface RaftParts {
   readonly rules?: Rules;
 }
 
 /**
- * Resolves when the node has read its disk; the leader is known later. Rejects with
- *   INVALID_CONFIG             settings or voters that cannot be, or another node's disk
+ * Starts a Raft node. Resolves once the node has read its disk, before a leader is known. Rejects with
+ *   INVALID_CONFIG             invalid settings or voters, or another node's disk
  *   INCONSISTENT_CLUSTER_ID    another cluster's disk
- *   UNSUPPORTED_VERSION        a disk that another version has written
- *   KAFKA_STORAGE_ERROR        a damaged disk
- *   whatever the state machine's restore throws
+ *   UNSUPPORTED_VERSION        a disk written in another format version
+ *   KAFKA_STORAGE_ERROR        a corrupt disk
+ *   any error that the state machine's restore throws
  */
 export async function startRaft(options: RaftOptions, parts: RaftParts = {}): Promise<RaftNode> {
   const { nodeId, clusterId, endpoint, store, transport, stateMachine, random } = options;

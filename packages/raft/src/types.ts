@@ -1,12 +1,12 @@
 /**
- * What a user of this package sees: a node of a Raft quorum and the state machine behind it.
+ * The public interface of this package: a Raft node and the state machine that it replicates.
  *
- * Promises:
+ * Guarantees:
  *   RT1  every node applies the same commands in the same order, each once between two restores
- *   RT2  what `propose` resolved for is on the disks of a majority
- *   RT3  a state machine is called by one caller at a time, never from inside propose() or readBarrier(),
- *        and not before the turn after `startRaft` has resolved (except for the first restore)
- *   RT4  a command that was not resolved may still be committed later, unless it was refused with NOT_CONTROLLER
+ *   RT2  when `propose` resolves, its commands are on the disks of a majority
+ *   RT3  calls to the state machine never overlap, never come from inside propose() or readBarrier(), and start
+ *        no earlier than the event loop turn after `startRaft` resolves (except for the first restore)
+ *   RT4  a proposal that did not resolve may still be committed, unless it was rejected with NOT_CONTROLLER
  * Protocol: docs/protocols/raft.md.
  */
 import type { Clock, Logger, Random, Timers } from '@barnabas/common';
@@ -18,9 +18,9 @@ export interface Voter {
   /** node.id */
   readonly id: number;
   /**
-   * The id of its metadata directory: a UUID in base64url, made when that disk was formatted. A node
-   * that comes back with an empty disk has another one, and is not the voter it was. Left out of an
-   * initial voter, it is derived from cluster id and node id, the same on all nodes (`directoryIdOf`).
+   * The id of the voter's metadata directory: a UUID in base64url, generated when the disk was formatted. A node that
+   * returns with an empty disk has a new id and is a different voter. If omitted for an initial voter, it is derived
+   * from the cluster id and node id, identically on all nodes (`directoryIdOf`).
    */
   readonly directoryId?: string;
   /** `host:port` where its RaftService is served. */
@@ -29,42 +29,41 @@ export interface Voter {
 
 /** A committed entry. */
 export interface AppliedEntry {
-  /** From 1, without gaps. */
+  /** Starts at 1 and has no gaps. */
   readonly index: number;
   readonly term: number;
-  /** Null in entries that Raft made for itself, such as the first one of each leader. */
+  /** Null for Raft's internal entries, such as each leader's first entry. */
   readonly command: Buffer | null;
 }
 
-/** A whole image to start from, as read from this node's disk. */
+/** A complete state machine image, read from this node's disk. */
 export interface StoredSnapshot {
-  /** The image contains every entry up to this one, included. */
+  /** The last entry that the image includes. */
   readonly index: number;
   readonly term: number;
-  /** What `StateMachine.snapshot` gave, in its order, in pieces; can be read once. */
+  /** The records from `StateMachine.snapshot`, in order and in chunks. Can be read only once. */
   readonly records: AsyncIterable<readonly Buffer[]>;
 }
 
-/** What the quorum replicates. A method that throws ends the node: see `RaftNode.failed`. */
+/** The replicated state machine. If a method throws, the node fails: see `RaftNode.failed`. */
 export interface StateMachine {
-  /** Committed entries, in order. They are kept nowhere for the callee: it copies what it keeps of `command`. */
+  /** Applies committed entries in order. The callee must copy any part of `command` that it retains. */
   apply(entries: readonly AppliedEntry[]): void;
   /**
-   * The image as of the last applied entry. Called between two applies; the iterable is read later,
-   * piece by piece while further entries are applied, so it must hold on to an immutable image.
-   * No record is larger than a command may be (`maxCommandBytes`).
+   * Returns the image as of the last applied entry. Called between applies. The iterable is consumed later, while
+   * further entries are applied, so it must capture an immutable image. No record may exceed `maxCommandBytes`.
    */
   snapshot(): Iterable<Uint8Array>;
-  /** Forgets everything and starts from the snapshot. No other call comes before it has resolved. */
+  /** Replaces all state with the snapshot. No other method is called until this resolves. */
   restore(snapshot: StoredSnapshot): Promise<void>;
   /**
-   * A term: this node leads it, and everything of earlier terms has been applied. Undefined: it leads
-   * no more; what was proposed and not applied is to be forgotten.
+   * Called with a term once this node leads that term and all entries of earlier terms have been applied. Called with
+   * undefined when it loses leadership: discard any state that was proposed but not applied.
    */
   onLeadership(term: number | undefined): void;
 }
 
-/** Where a proposal stands in the log. */
+/** The position of a proposal in the log. */
 export interface Committed {
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -78,7 +77,7 @@ export interface ReplicaStatus {
   readonly id: number;
   readonly directoryId: string;
   readonly endpoint: string;
-  /** Last entry that it is known to hold on disk; -1 if this node does not lead. */
+  /** The last entry known to be on the replica's disk, or -1 if this node is not the leader. */
   readonly matchIndex: number;
   /** Milliseconds since this node heard from it; 0 for itself; -1 if never. */
   readonly lastContactMs: number;
@@ -86,11 +85,11 @@ export interface ReplicaStatus {
 
 export interface RaftStatus {
   readonly nodeId: number;
-  /** Of this node's disk. */
+  /** The directory id of this node's disk. */
   readonly directoryId: string;
   readonly role: RaftRole;
   readonly term: number;
-  /** Undefined while none is known. */
+  /** Undefined if no leader is known. */
   readonly leaderId: number | undefined;
   readonly commitIndex: number;
   /** Last entry that the state machine has seen. */
@@ -99,24 +98,24 @@ export interface RaftStatus {
   readonly lastIndex: number;
   /** Last entry covered by the snapshot on disk; 0 if there is none. */
   readonly snapshotIndex: number;
-  /** The voters of the configuration in force on this node. */
+  /** The voters of this node's current configuration. */
   readonly voters: readonly ReplicaStatus[];
-  /** Nodes that follow without a vote: learners, and nodes that have announced themselves to this one. */
+  /** Non-voting followers: learners, and nodes that have announced themselves to this one. */
   readonly observers: readonly ReplicaStatus[];
 }
 
 export interface ProposeOptions {
   /**
-   * Refuse with NOT_CONTROLLER unless this node leads this term. For callers who decided on a state
-   * that they got as leader of that term.
+   * Reject with NOT_CONTROLLER unless this node leads this term. Use it when the proposal is based on state that was
+   * read as the leader of that term.
    */
   readonly term?: number;
 }
 
-/** Whom a change of the quorum's membership is about. */
+/** The replica that a membership change applies to. */
 export interface ReplicaKey {
   readonly id: number;
-  /** Left out: whichever directory the node of that id has. */
+  /** If omitted, matches any directory of the node. */
   readonly directoryId?: string;
 }
 
@@ -126,100 +125,98 @@ export interface MembershipOptions {
 
 export interface RaftNode {
   /**
-   * Appends commands, one entry each, at once and in the order of the calls: the first takes
-   * `nextIndex` as it was before the call. Resolves when all are committed and applied here.
+   * Appends one entry per command, immediately and in call order. The first entry gets the value that `nextIndex` had
+   * before the call. Resolves when all entries are committed and applied on this node.
    *
-   * Entries of one call stand together, but a crash may commit only the first of them: what must
-   * happen together belongs in one command.
+   * The entries of one call are contiguous, but a crash may commit only a prefix of them. Put changes that must be
+   * atomic in one command.
    *
    * Rejects with
-   *   NOT_CONTROLLER           this node does not lead (or not `options.term`): nothing was appended
+   *   NOT_CONTROLLER           this node is not the leader (of `options.term`, if set): nothing was appended
    *   REQUEST_TIMED_OUT        leadership was lost, or the node stopped, after the append: the outcome is unknown
    *   MESSAGE_TOO_LARGE        a command exceeds `maxCommandBytes`: nothing was appended
-   *   THROTTLING_QUOTA_EXCEEDED  too much is waiting for its commit: nothing was appended; retry later
+   *   THROTTLING_QUOTA_EXCEEDED  too much data is uncommitted: nothing was appended; retry later
    */
   propose(commands: readonly Uint8Array[], options?: ProposeOptions): Promise<Committed>;
-  /** The index that the next command proposed here will take, if this node leads until then. */
+  /** The index of the next command proposed on this node, provided that it remains the leader. */
   readonly nextIndex: number;
   /**
-   * Resolves with an applied index, once this node has proved that it still led after the call was
-   * made: what the state machine shows then is linearizable. Rejects with NOT_CONTROLLER.
+   * Resolves with an applied index once this node has confirmed that it was still the leader after the call. Reading
+   * the state machine at that point is linearizable. Rejects with NOT_CONTROLLER.
    */
   readBarrier(): Promise<number>;
   /**
-   * Makes a voter of a node that follows as an observer: it becomes a learner, catches up, is promoted.
-   * Resolves when the promotion is committed. After a failure that came late it may have remained a
-   * learner, which does no harm: calling again goes on from there, `removeVoter` takes it out.
+   * Turns an observer into a voter: adds it as a learner, waits for it to catch up, and promotes it. Resolves when the
+   * promotion is committed. A late failure may leave the node as a learner, which is harmless: call again to resume, or
+   * call `removeVoter` to remove it.
    *
    * Rejects with
-   *   NOT_CONTROLLER     this node does not lead, or ceased to before the change began
-   *   DUPLICATE_VOTER    a node of that id votes already; one with a new disk comes after its old self is removed
+   *   NOT_CONTROLLER     this node is not the leader, or lost leadership before the change started
+   *   DUPLICATE_VOTER    a voter with that id exists; remove it before adding the node with a new disk
    *   VOTER_NOT_FOUND    no such observer has announced itself to this leader
-   *   INVALID_REQUEST    another change of the membership is under way, or a transfer of the leadership
-   *   REQUEST_TIMED_OUT  it has not caught up in time, or the outcome of the change is unknown
+   *   INVALID_REQUEST    another membership change or a leadership transfer is in progress
+   *   REQUEST_TIMED_OUT  the node did not catch up in time, or the outcome of the change is unknown
    */
   addVoter(voter: ReplicaKey & { readonly endpoint?: string }, options: MembershipOptions): Promise<void>;
   /**
-   * Takes the vote, or the place as a learner, from a node; resolves when that is committed. A leader
-   * may remove itself: it then ceases to lead.
+   * Removes a voter or learner, and resolves when the removal is committed. A leader that removes itself steps down.
    *
-   * Rejects with NOT_CONTROLLER, VOTER_NOT_FOUND, INVALID_REQUEST (the last voter, or another change is
-   * under way), REQUEST_TIMED_OUT, as addVoter does.
+   * Like addVoter, rejects with NOT_CONTROLLER, VOTER_NOT_FOUND, INVALID_REQUEST (the node is the last voter, or
+   * another change is in progress) or REQUEST_TIMED_OUT.
    */
   removeVoter(voter: ReplicaKey, options: MembershipOptions): Promise<void>;
   /**
-   * Hands the lead to another voter; undefined means the one with the longest log. Proposals that are made
-   * meanwhile wait. Resolves with the id of the node that leads then.
+   * Transfers leadership to another voter, by default the one with the longest log. Proposals wait during the transfer.
+   * Resolves with the id of the new leader.
    *
-   * Rejects with NOT_CONTROLLER, VOTER_NOT_FOUND, INVALID_REQUEST (a transfer is under way, or there is
-   * no other voter), REQUEST_TIMED_OUT (given up: this node may still lead).
+   * Rejects with NOT_CONTROLLER, VOTER_NOT_FOUND, INVALID_REQUEST (a transfer is in progress, or there is no other
+   * voter) or REQUEST_TIMED_OUT (the transfer was aborted, and this node may still be the leader).
    */
   transferLeadership(to: number | undefined, options: MembershipOptions): Promise<number>;
   readonly status: RaftStatus;
-  /** Ends in good order. The store stays open and belongs to the caller. */
+  /** Stops the node gracefully. The store stays open and belongs to the caller. */
   stop(): Promise<void>;
   /** Rejects with the fault (dead disk, broken invariant, throwing state machine) that ended the node. Never resolves. */
   readonly failed: Promise<never>;
 }
 
 export interface RaftConfig {
-  /** A follower that hears nothing for this long, and up to half as long again, starts an election. */
+  /** A follower starts an election after hearing nothing for 1 to 1.5 times this long. */
   readonly electionTimeoutMs: number;
-  /** How often an idle leader reports. At most a fifth of the election timeout. */
+  /** The interval between an idle leader's heartbeats. At most a fifth of the election timeout. */
   readonly heartbeatIntervalMs: number;
   /** Largest single command. */
   readonly maxCommandBytes: number;
-  /** Entries in one append message, in bytes; a single larger entry goes alone. */
+  /** The maximum bytes of entries per append message. A larger entry is sent alone. */
   readonly maxAppendBytes: number;
-  /** Append messages on their way to one follower that have not been answered. */
+  /** The maximum number of unacknowledged appends per follower. */
   readonly maxInflightAppends: number;
-  /** And in bytes; one append may go beyond. */
+  /** The maximum unacknowledged bytes per follower. One append may exceed it. */
   readonly maxInflightBytes: number;
-  /** Bytes proposed and not yet committed, beyond which proposals are refused. */
+  /** The limit on uncommitted bytes, above which proposals are rejected. */
   readonly maxUncommittedBytes: number;
-  /** Bytes of log behind the last snapshot after which the next is made. */
+  /** Take a snapshot after this many bytes of log since the previous one. */
   readonly snapshotAfterBytes: number;
-  /** Bytes of log kept in memory behind a snapshot, so that slightly late followers need no snapshot. */
+  /** Bytes of already snapshotted log to keep in memory, so that slightly lagging followers need no snapshot. */
   readonly keepBehindSnapshotBytes: number;
-  /** Size of a piece of a snapshot on disk and on the wire. */
+  /** The size of a snapshot chunk on disk and on the wire. */
   readonly snapshotChunkBytes: number;
-  /** Pieces of a snapshot on their way to one follower that have not been answered. */
+  /** The maximum number of unacknowledged snapshot chunks per follower. */
   readonly snapshotWindowChunks: number;
 }
 
 export interface RaftOptions {
   readonly nodeId: number;
-  /** A disk of another cluster is refused with INCONSISTENT_CLUSTER_ID, one of another node with INVALID_CONFIG. */
+  /** Another cluster's disk is rejected with INCONSISTENT_CLUSTER_ID, and another node's with INVALID_CONFIG. */
   readonly clusterId: string;
   /** `host:port` where this node's RaftService is served, as the others reach it. */
   readonly endpoint: string;
   /**
-   * The first voters of a new cluster, the same on all of them. Looked at only where the store is new,
-   * which is then formatted with them; on any other, the configuration on disk counts. A node that is
-   * not among them, or is given none, formats its disk as an observer's.
+   * The initial voters of a new cluster, identical on all of them. Used only to format a new store; otherwise the
+   * configuration on disk applies. A node that is not in the list, or has no list, is formatted as an observer.
    */
   readonly initialVoters?: readonly Voter[];
-  /** `host:port` of controllers that a node without a vote may ask who leads. */
+  /** The `host:port` addresses of controllers through which a non-voter discovers the leader. */
   readonly bootstrapServers?: readonly string[];
   /** This node's own store; nothing else may be in it. */
   readonly store: KeyValueStore;
@@ -230,6 +227,6 @@ export interface RaftOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly stateMachine: StateMachine;
-  /** Defaults stand in config.ts. */
+  /** See config.ts for the defaults. */
   readonly config?: Partial<RaftConfig>;
 }

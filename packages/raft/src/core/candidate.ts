@@ -1,14 +1,14 @@
 /**
- * The two steps to leadership. A pre-candidate asks whether it would be elected, which changes no node's term or
- * vote; a candidate begins a new term, votes for itself and asks for votes.
+ * The two phases of an election. A pre-candidate asks whether it would be elected, which changes no node's term or
+ * vote. A candidate starts a new term, votes for itself and requests votes.
  *
  * Legal transitions:
- *   preCandidate  to candidate when a majority would vote for it; to follower when one would not;
- *                 to preCandidate again when its patience ends
- *   candidate     to leader when a majority has voted for it; to follower when one has refused;
- *                 to preCandidate when its patience ends
- * The voters are those of the node's last configuration, committed or not; who may stand is decided in node-state.ts.
- * Invariant: no vote counts, its own included, that is not on its voter's disk.
+ *   preCandidate  to candidate when a majority would vote for it; to follower when a majority would not;
+ *                 to preCandidate again when the election timeout expires
+ *   candidate     to leader when a majority has voted for it; to follower when a majority has rejected it;
+ *                 to preCandidate when the election timeout expires
+ * The voters are those of the node's latest configuration, committed or not. node-state.ts decides who may campaign.
+ * Invariant: a vote counts only once it is on the voter's disk. This includes the candidate's own vote.
  */
 import { senderOf } from './node-state.js';
 import type { NodeState } from './node-state.js';
@@ -32,8 +32,8 @@ export class PreCandidate implements Role {
   tick(): Transition {
     this.node.electionElapsed++;
     if (this.node.electionElapsed >= this.node.electionTimeout) return 'preCandidate';
-    // Voters that still trusted the old leader did not answer; by now their time-outs may have ended as well.
-    // Asking again at the pace of heartbeats saves waiting for a whole election time-out.
+    // Voters that still trusted the old leader did not respond, but their timeouts may have expired since. Retrying at
+    // the heartbeat interval avoids waiting for a full election timeout.
     if (this.node.electionElapsed % this.node.options.heartbeatTicks === 0) this.#ask();
     return undefined;
   }
@@ -67,7 +67,7 @@ export class Candidate implements Role {
 
   constructor(
     readonly node: NodeState,
-    /** The leader of the term before has asked for this election. */
+    /** The previous term's leader requested this election. */
     readonly byTransfer: boolean,
   ) {}
 
@@ -76,9 +76,9 @@ export class Candidate implements Role {
     node.leaderId = undefined;
     node.resetElectionClock();
     node.beginTerm(node.term + 1, node.id);
-    // Both wait for the disk. Its own vote, because forgetting it would let the node vote again. And
-    // the requests, because they tell of the log's end: a vote given to entries that a crash then
-    // takes away could elect this node, restarted in the same term, without a committed entry.
+    // Both the self-vote and the vote requests wait for the disk. A node that forgot its vote could vote again. The
+    // requests advertise the end of the log: votes granted for entries that a crash then loses could elect this node,
+    // restarted in the same term, although it lacks a committed entry.
     node.send(node, { type: 'voteResponse', granted: true });
     const { lastIndex, lastTerm } = node.log;
     for (const voter of node.voters.others(node)) {
@@ -95,9 +95,8 @@ export class Candidate implements Role {
   step(message: Message): Transition {
     if (message.type !== 'voteResponse' || !this.node.voters.has(senderOf(message))) return undefined;
     this.#votes.set(message.from, message.granted);
-    // A refusal means that another candidate has votes too, and the votes may be split so that none wins. The first
-    // candidate to try again wins: to wait for a whole time-out would leave the quorum without a leader for longer
-    // than twice the time-out.
+    // A rejection means that another candidate also has votes, so the vote may be split. The first candidate to retry
+    // wins. Waiting for a full timeout would leave the quorum leaderless for more than twice the timeout.
     if (!message.granted) this.node.loseHope();
     const outcome = this.node.voters.outcome(this.#votes);
     if (outcome === 'won') return 'leader';

@@ -1,26 +1,26 @@
 /**
- * Configurations of a quorum: what a change makes of one, how one stands in an entry, and which was in
- * force where in the log.
+ * Quorum configurations: applying a change, encoding a configuration in an entry, and tracking which one is in effect
+ * at each log index.
  *
- * Changes are made one member at a time (dissertation, 4.1), so that any majority before a change and
- * any majority after it have a voter in common. A new voter comes in two steps, as a learner first.
+ * Membership changes one member at a time (dissertation, 4.1), so any majority before a change overlaps any majority
+ * after it. A new voter joins in two steps, first as a learner.
  */
 import { assert, present } from '@barnabas/common';
 import type { Configuration, Entry, EntryKind, Member, MembershipChange, NodeId, ReplicaId } from './types.js';
 
 export const NO_MEMBERS: Configuration = { voters: [], learners: [] };
 
-/** Why a change cannot be made. */
+/** The reason that a membership change was rejected. */
 export type ChangeRefusal =
-  /** This node does not lead. */
+  /** This node is not the leader. */
   | 'notLeader'
-  /** A change or a transfer is under way, or this leader has committed nothing in its term yet. */
+  /** A change or a transfer is in progress, or this leader has not yet committed an entry in its term. */
   | 'busy'
-  /** A member with that node id is there already. */
+  /** A member with that node id already exists. */
   | 'exists'
   /** There is no such member. */
   | 'unknown'
-  /** It is the only voter. */
+  /** The member is the only voter. */
   | 'lastVoter'
   /** The learner is too far behind to vote. */
   | 'behind';
@@ -34,7 +34,7 @@ export function memberOf({ voters, learners }: Configuration, id: NodeId): Membe
   return voters.find((member) => member.id === id) ?? learners.find((member) => member.id === id);
 }
 
-/** The configuration that a change leads to, or why there is none. */
+/** Returns the configuration that results from a change, or the reason to reject the change. */
 export function changed(from: Configuration, change: MembershipChange): Configuration | ChangeRefusal {
   const { voters, learners } = from;
   const without = (members: readonly Member[], id: NodeId): Member[] => members.filter((one) => one.id !== id);
@@ -89,12 +89,12 @@ export function encodeConfiguration({ voters, learners }: Configuration): Uint8A
   return Uint8Array.from(bytes);
 }
 
-/** What can stand in a configuration. */
+/** Whether a string can be encoded in a configuration. */
 export function isPlainText(value: string): boolean {
   return value.length <= 1000 && /^[\x21-\x7e]*$/.test(value);
 }
 
-/** Undefined if it is none. */
+/** Returns undefined if the bytes are not a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | undefined {
   let at = 0;
   let sound = true;
@@ -122,8 +122,8 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | undefine
 }
 
 /**
- * Which configuration is in force from which entry on: the one as of the log's base, and those of the
- * changes behind it. Follows the log: what is replaced there is taken back here.
+ * Tracks the configuration in effect at each index: the one at the log's base, plus one for each later change.
+ * Truncating the log rolls back the truncated changes.
  */
 export class Configurations {
   #history: { readonly index: number; readonly configuration: Configuration }[];
@@ -135,16 +135,16 @@ export class Configurations {
   get #last(): { readonly index: number; readonly configuration: Configuration } {
     return present(this.#history.at(-1), 'configuration');
   }
-  /** The one in force: the last in the log, committed or not (dissertation, 4.1). */
+  /** The current configuration: the last in the log, committed or not (dissertation, 4.1). */
   get latest(): Configuration {
     return this.#last.configuration;
   }
-  /** The entry from which on it is in force. */
+  /** The index at which the current configuration took effect. */
   get latestIndex(): number {
     return this.#last.index;
   }
 
-  /** The one that was in force at an entry. */
+  /** The configuration that was in effect at an index. */
   at(index: number): Configuration {
     const found = this.#history.findLast((one) => one.index <= index);
     return present(found, 'configuration at an entry', { index }).configuration;
@@ -160,7 +160,7 @@ export class Configurations {
     while (this.#history.length > 1 && this.#last.index >= index) this.#history.pop();
   }
 
-  /** Entries up to this one can no longer be asked for, but for the last configuration among them. */
+  /** Discards the history up to this index, except for the last configuration in it. */
   compactedTo(index: number): void {
     const keepFrom = this.#history.findLastIndex((one) => one.index <= index);
     this.#history = this.#history.slice(Math.max(0, keepFrom));

@@ -1,9 +1,10 @@
 /**
- * A follower: stores what its leader sends, and stands for election when it hears from none. One that
- * has no vote follows all the same, and never stands.
+ * The follower role: stores the leader's entries, and starts an election when it hears from no leader. A non-voter
+ * replicates in the same way but never campaigns.
  *
- * Legal transitions, of voters: to preCandidate when its patience ends; to candidate when its leader hands it the lead.
- * Invariant: what it acknowledges to a leader it holds exactly as that leader does, and on disk.
+ * Legal transitions (voters only): to preCandidate when the election timeout expires; to candidate when the leader
+ * transfers leadership to it.
+ * Invariant: every entry that a follower acknowledges is on its disk and identical to the leader's.
  */
 import { assert } from '@barnabas/common';
 import { senderOf } from './node-state.js';
@@ -45,10 +46,10 @@ export class Follower implements Role {
       this.#installSnapshot(message);
     } else if (message.type === 'timeoutNow') {
       this.#hear(message.from);
-      // One that does not know of its own vote yet, or any more, would stand in vain.
+      // A node that does not consider itself a voter would campaign in vain.
       if (this.node.isVoter) return 'transferred';
     }
-    // Responses that reach a follower answer requests of its earlier role: it needs none of them.
+    // Any response that reaches a follower belongs to a request of its previous role and can be ignored.
     return undefined;
   }
 
@@ -66,7 +67,7 @@ export class Follower implements Role {
   #append(message: Append): void {
     const { log } = this.node;
     if (message.prevIndex < log.commitIndex) {
-      // Everything committed agrees with every leader; an old message says nothing new.
+      // Committed entries match every leader's log, so this stale message carries nothing new.
       this.#acknowledge(message, log.commitIndex);
     } else if (log.termAt(message.prevIndex) !== message.prevTerm) {
       this.#reject(message);
@@ -98,7 +99,7 @@ export class Follower implements Role {
       return;
     }
     if (log.holds(mark)) {
-      // The log contains the snapshot already, and perhaps more, which is to stay.
+      // The log already contains the snapshot's entries, and any later ones must be kept.
       log.commitTo(mark.index);
     } else {
       log.restore(mark, message.configuration);
@@ -113,8 +114,8 @@ export class Follower implements Role {
   }
 
   #reject(message: Append): void {
-    // Not the entry before but the last place where both could agree: entries here of terms later
-    // than the leader's at that index are none of its log, so whole terms are skipped at a time.
+    // Hint at the last index where the logs could match. Local entries with a later term than the leader's at that
+    // index cannot be in its log, so whole terms are skipped at once.
     const hint = this.node.log.lastIndexWithTermUpTo(message.prevIndex, message.prevTerm);
     this.node.send(senderOf(message), {
       type: 'appendResponse',

@@ -1,11 +1,9 @@
 /**
- * A leader's followers: voters, learners and observers, what it knows of each, and what it sends to
- * them. Observers are nodes that have announced themselves and are no members: they get the log, are
- * counted for nothing, and are forgotten when they are silent for long. A member that is removed goes
- * on as an observer, and so learns that it was removed.
+ * Tracks a leader's followers (voters, learners and observers) and sends messages to them. Observers are non-members
+ * that have announced themselves. They receive the log, count toward no majority, and are dropped after a long silence.
+ * A removed member continues as an observer, which is how it learns of its removal.
  *
- * Invariant: every member of the configuration in force, but for this node, has its Progress, and
- * under its own directory id.
+ * Invariant: every member of the current configuration except this node has a Progress with that member's directory id.
  */
 import { assert } from '@barnabas/common';
 import { isSame, memberOf } from './configuration.js';
@@ -15,7 +13,7 @@ import type { Window } from './progress.js';
 import { entryBytes } from './raft-log.js';
 import type { Member, NodeId, ReplicaId } from './types.js';
 
-/** Checks of the quorum after which a silent observer is forgotten. It comes back by announcing itself. */
+/** The number of quorum checks after which a silent observer is dropped. It rejoins by announcing itself. */
 const FORGET_AFTER_CHECKS = 10;
 
 export class Followers {
@@ -32,7 +30,7 @@ export class Followers {
     return this.#all.get(id);
   }
 
-  /** The follower that sent a message. A node with the same id and another disk is another follower. */
+  /** The follower that sent a message. The same node id with a different disk is a different follower. */
   from(sender: ReplicaId): Progress | undefined {
     const progress = this.#all.get(sender.id);
     return progress !== undefined && isSame(progress.member, sender) ? progress : undefined;
@@ -46,13 +44,13 @@ export class Followers {
     return [...this.#all.values()].filter(({ member }) => !this.#isMember(member));
   }
 
-  /** The configuration has changed. */
+  /** Updates the followers after a configuration change. */
   reconcile(): void {
     const { voters, learners } = this.node.log.configuration;
     for (const member of [...voters, ...learners]) if (!isSame(member, this.node)) this.#take(member);
   }
 
-  /** A node says that it follows. Of two disks of one node id the member's comes first. */
+  /** Registers an observer. If a member has the same node id, the member takes precedence. */
   observe(member: Member): boolean {
     if (member.id === this.node.id || memberOf(this.node.log.configuration, member.id) !== undefined) return false;
     this.#take(member);
@@ -71,7 +69,7 @@ export class Followers {
     for (const progress of this.#all.values()) progress.tick();
   }
 
-  /** Whether a majority of the voters has been heard since the last check. */
+  /** Whether a majority of the voters has responded since the last check. */
   checkQuorum(): boolean {
     const { node } = this;
     const heard = node.voters.ids.filter((id) => (id === node.id ? node.isVoter : this.#all.get(id)?.active === true));
@@ -85,7 +83,7 @@ export class Followers {
 
   sendHeartbeats(round: number): void {
     for (const follower of this.#all.values()) {
-      // A follower is told of no commit beyond what it is known to hold: its log might differ there.
+      // Cap the commit index at the follower's match index, because its log may diverge after that.
       const commitIndex = Math.min(follower.matchIndex, this.node.log.commitIndex);
       this.node.send(follower.member, { type: 'heartbeat', commitIndex, round });
     }
@@ -124,7 +122,7 @@ export class Followers {
     if (!sent && (nudge || commitNews)) this.#sendAppend(follower, 'empty');
   }
 
-  /** One append from nextIndex on, or the snapshot where the log no longer reaches back so far. */
+  /** Sends one append starting at nextIndex, or the snapshot if those entries have been compacted. */
   #sendAppend(follower: Progress, content: 'entries' | 'empty' = 'entries'): void {
     const { log, options } = this.node;
     const prevIndex = follower.nextIndex - 1;
@@ -145,7 +143,7 @@ export class Followers {
   }
 
   #sendSnapshot(follower: Progress): void {
-    // To one that is away it would only be lost, and it is large.
+    // Snapshots are large, so do not send one to an unresponsive follower.
     if (!follower.active) return;
     const { snapshot } = this.node.log;
     assert(snapshot.index > 0, 'a log that does not begin at its beginning has a snapshot');

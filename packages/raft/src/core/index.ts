@@ -1,18 +1,18 @@
 /**
- * The pure core of Raft. RaftCore is all that a driver needs.
+ * The pure Raft core. A driver needs only RaftCore.
  *
- * Meant for simulators and tests alone: Rules, whose methods are the decisions on which safety rests.
- * A subclass that breaks one of them can be handed to RaftCore (or to `startRaft`, by its second
- * argument) to see checkers find it. Nothing in production code does, and no configuration leads there.
+ * Rules is exported for simulators and tests. Its methods make the safety-critical decisions. To verify that the
+ * checkers catch a bug, pass a subclass that breaks one rule to RaftCore (or as the second argument of `startRaft`).
+ * Production code never does this, and no configuration enables it.
  *
  *   counting a minority                        majorityOf, or heldByQuorum
  *   committing by an old term's entry          commitsBy
- *   voting twice in a term, or for any log     grantsVote (node.voteFor notices: answer the message instead)
+ *   voting twice in a term, or for any log     grantsVote (node.voteFor asserts: respond to the message instead)
  *   ignoring the pre-vote's term check         grantsPreVote
  *   applying a snapshot backwards              takesSnapshot
  *   a membership change without a quorum       heldByQuorum; admitsChange for the known single-server bug
  *   a read that no majority has confirmed      provesRead
- * Acknowledging before the disk has it is a matter of the store that the driver is given.
+ * To inject acknowledgements of unsynced data, give the driver a faulty store.
  */
 export { EMPTY_STATE } from './node-state.js';
 export type { CoreOptions, RecoveredState } from './node-state.js';

@@ -1,16 +1,16 @@
 /**
- * A leader: appends, decides what is committed, proves reads, changes the membership, hands over the
- * lead, and makes sure that it is still followed. Messages to followers are made in `flush`, once
- * before each Ready, so that whatever came in one turn goes out in one append.
+ * The leader role: appends entries, advances the commit index, confirms reads, changes the membership, transfers
+ * leadership, and checks that it still has a quorum. `flush` builds the messages to followers once before each Ready,
+ * so all proposals of one event loop turn go out in one append.
  *
- * Legal transitions: to follower when a majority has been silent for an election time-out, or when a
- * configuration without it is committed.
+ * Legal transitions: to follower when a majority has been silent for an election timeout, or when a configuration that
+ * excludes this node is committed.
  * Invariants:
  *   LE1  a leader only appends to its log
- *   LE2  it counts replicas only of entries of its own term (Raft paper, 5.4.2), itself only when its disk has them
- *   LE3  it counts voters of the configuration in force, and itself only if it is one of them
- *   LE4  one change of the membership at a time, each begun after an entry of its own term is committed
- * Its messages to followers are made in followers.ts.
+ *   LE2  it counts replicas only for entries of its own term (Raft paper, 5.4.2), and itself only once they are on disk
+ *   LE3  it counts the voters of the current configuration, and itself only if it is one of them
+ *   LE4  membership changes run one at a time, and only after an entry of its own term is committed
+ * followers.ts builds the messages to followers.
  * Protocol: docs/protocols/raft.md, sections 3 to 7.
  */
 import { changed, encodeConfiguration, memberOf } from './configuration.js';
@@ -35,7 +35,7 @@ export class Leader implements Role {
   #proven: Ready['reads'][number][] = [];
   #heartbeatElapsed = 0;
   #heartbeatDue = false;
-  /** The no-op at the beginning of this leader's term. */
+  /** The index of the no-op that starts this leader's term. */
   #termStartIndex = 0;
   #transfer: Transfer | undefined;
 
@@ -47,7 +47,7 @@ export class Leader implements Role {
     const { node } = this;
     node.leaderId = node.id;
     node.electionElapsed = 0;
-    // Entries of earlier terms are committed only together with one of this term; the no-op sees to it.
+    // Entries of earlier terms commit only together with an entry of this term, which the no-op provides.
     this.#termStartIndex = this.#append('noop', NO_COMMAND);
     return this.#advanceCommit();
   }
@@ -84,7 +84,7 @@ export class Leader implements Role {
     return undefined;
   }
 
-  /** Appends commands, an entry each. Undefined while the lead is on its way to another. */
+  /** Appends one entry per command. Returns undefined during a leadership transfer. */
   propose(commands: readonly Uint8Array[]): { firstIndex: number; lastIndex: number } | undefined {
     if (this.#transfer !== undefined) return undefined;
     const firstIndex = this.node.log.lastIndex + 1;
@@ -92,7 +92,7 @@ export class Leader implements Role {
     return { firstIndex, lastIndex: this.node.log.lastIndex };
   }
 
-  /** Appends a change of the membership; it is in force from now on. Returns its index. */
+  /** Appends a membership change, which takes effect immediately. Returns its index. */
   change(change: MembershipChange): number | ChangeRefusal {
     const { log, rules } = this.node;
     if (this.#transfer !== undefined || !rules.admitsChange(log, this.#termStartIndex)) return 'busy';
@@ -104,7 +104,7 @@ export class Leader implements Role {
     return index;
   }
 
-  /** Begins to hand the lead to a voter; to the one that is furthest, if none is named. */
+  /** Starts a leadership transfer to a voter, by default the most up-to-date one. */
   transfer(to: NodeId | undefined): NodeId | TransferRefusal {
     const { node } = this;
     if (this.#transfer !== undefined) return 'busy';
@@ -116,7 +116,7 @@ export class Leader implements Role {
     return target;
   }
 
-  /** Whom the lead is being handed to. */
+  /** The target of the leadership transfer in progress. */
   get transferringTo(): NodeId | undefined {
     return this.#transfer?.to;
   }
@@ -131,12 +131,12 @@ export class Leader implements Role {
     return proven;
   }
 
-  /** This leader leads no more. Returns the barriers that it can no longer prove. */
+  /** Called on stepping down. Returns the read barriers that can no longer be confirmed. */
   abandonBarriers(): number[] {
     return this.#barriers.abandon();
   }
 
-  /** This node's own disk holds more of the log. */
+  /** Called when more of the log has reached this node's disk. */
   stored(): Transition {
     return this.#advanceCommit();
   }
@@ -145,7 +145,7 @@ export class Leader implements Role {
     return id === this.node.id ? this.node.log.stableIndex : (this.followers.get(id)?.matchIndex ?? 0);
   }
 
-  /** Everything of earlier terms is committed, and an entry of this one. */
+  /** Whether an entry of this term is committed, and with it all entries of earlier terms. */
   get commitsOwnTerm(): boolean {
     return this.node.log.commitIndex >= this.#termStartIndex;
   }
@@ -180,7 +180,7 @@ export class Leader implements Role {
       follower.accepted(result.matchIndex, log, options.electionTicks);
       return this.#advanceCommit();
     }
-    // Of this log, nothing above the last entry of at most the hint's term can be in the follower's.
+    // The follower's log cannot match beyond the last local entry whose term is at most the hint's.
     const agree = log.lastIndexWithTermUpTo(result.hintIndex, result.hintTerm);
     follower.refused(result.prevIndex, agree.index);
     return undefined;
@@ -193,15 +193,18 @@ export class Leader implements Role {
     return this.#isRemoved() ? this.#leave() : undefined;
   }
 
-  /** A configuration without this node is committed. Until then it leads voters of whom it is none (dissertation, 4.2.2). */
+  /**
+   * Whether a configuration that excludes this node is committed. Until then the node keeps leading without being a
+   * voter (dissertation, 4.2.2).
+   */
   #isRemoved(): boolean {
     const { node } = this;
     return !node.isVoter && node.log.commitIndex >= node.log.configurationIndex;
   }
 
   #leave(): Transition {
-    // The last messages of this leader: the commit index to all, and to the voter with the longest log the request to
-    // stand for election, so that it need not wait for its time-out.
+    // Before stepping down, send the commit index to everyone, and ask the voter with the longest log to campaign
+    // without waiting for its election timeout.
     this.followers.sendAppends();
     const heir = this.#furthestVoter();
     if (heir !== undefined && heir.matchIndex === this.node.log.lastIndex) this.#tell(heir);

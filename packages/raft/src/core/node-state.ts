@@ -1,8 +1,8 @@
 /**
- * The state of a node that all roles share: its id, term, vote, log, leader and election clock. Only
- * RaftCore changes the term, and only voting.ts and candidate.ts give the vote.
+ * The state that all roles share: id, term, vote, log, leader and election timer. Only RaftCore changes the term, and
+ * only voting.ts and candidate.ts cast the vote.
  *
- * Invariants: the term never falls; within a term the vote is given once and never changed.
+ * Invariants: the term never decreases; a node votes at most once per term and never changes its vote.
  */
 import { assert } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
@@ -16,25 +16,25 @@ import { Voters } from './voters.js';
 export interface CoreOptions {
   readonly id: NodeId;
   readonly directoryId: string;
-  /** A follower's patience is random in [electionTicks, 1.5 * electionTicks). */
+  /** A follower's election timeout is random in [electionTicks, 1.5 * electionTicks). */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   readonly maxAppendBytes: number;
-  /** Appends on their way to one follower that have not been answered, by number and by bytes. */
+  /** Limits on the unacknowledged appends in flight to one follower, by count and by bytes. */
   readonly maxInflightAppends: number;
   readonly maxInflightBytes: number;
-  /** Bytes of log kept in memory behind a snapshot. */
+  /** Bytes of already snapshotted log to keep in memory. */
   readonly keepBehindSnapshotBytes: number;
   readonly random: Random;
 }
 
-/** What a node finds on its disk. On a new one: term 0, no vote, snapshot {0, 0}, no entries. */
+/** The state recovered from disk. A new disk has term 0, no vote, snapshot {0, 0} and no entries. */
 export interface RecoveredState {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMark;
-  /** As of the snapshot; on a new disk, what it was formatted with. */
+  /** The configuration as of the snapshot or, on a new disk, the one it was formatted with. */
   readonly configuration: Configuration;
-  /** Those after the snapshot. */
+  /** The entries after the snapshot. */
   readonly entries: readonly Entry[];
 }
 
@@ -56,9 +56,9 @@ export class NodeState implements ReplicaId {
   readonly log: RaftLog;
   readonly persistence: Persistence;
   leaderId: NodeId | undefined;
-  /** Ticks since the role began, a leader was heard or a vote was given. */
+  /** Ticks since the node entered its role, heard from a leader or granted a vote. */
   electionElapsed = 0;
-  /** This time's patience. */
+  /** The current randomized election timeout, in ticks. */
   electionTimeout = 0;
   #term: number;
   #votedFor: NodeId | undefined;
@@ -93,7 +93,7 @@ export class NodeState implements ReplicaId {
     return this.#votedFor;
   }
 
-  /** Those of the configuration in force. */
+  /** The voters of the current configuration. */
   get voters(): Voters {
     if (this.#votersOf !== this.log.configuration) {
       this.#votersOf = this.log.configuration;
@@ -102,15 +102,15 @@ export class NodeState implements ReplicaId {
     return this.#voters;
   }
 
-  /** This very replica votes, as far as it knows. */
+  /** Whether this replica is a voter according to its own log. */
   get isVoter(): boolean {
     return this.voters.has(this);
   }
 
   /**
-   * It may stand for election. One that its last configuration no longer names may be needed until that
-   * is committed (dissertation, 4.2.2): of two, 1 leads, appends "remove 1" and crashes; 2, which lacks
-   * that entry, cannot win the vote of 1. So 1 stands, though its own vote does not count.
+   * Whether this node may campaign. A removed node may still be needed until its removal is committed (dissertation,
+   * 4.2.2). For example, with two nodes, leader 1 appends "remove 1" and crashes. Node 2 lacks that entry and cannot
+   * win node 1's vote. So node 1 campaigns, although its own vote does not count.
    */
   get mayStand(): boolean {
     if (this.isVoter) return true;
@@ -119,7 +119,7 @@ export class NodeState implements ReplicaId {
     return this.log.configurationAt(configurationIndex - 1).voters.some((voter) => isSame(voter, this));
   }
 
-  /** Begins a later term, in which this node has not voted yet, or has voted for itself. */
+  /** Starts a higher term, either without a vote or with a vote for this node. */
   beginTerm(term: number, votedFor: NodeId | undefined): void {
     assert(term > this.#term, 'the term never falls', { term, current: this.#term });
     this.#term = term;
@@ -134,21 +134,21 @@ export class NodeState implements ReplicaId {
     this.persistence.hardStateChanged({ term: this.#term, votedFor: candidate });
   }
 
-  /** Sets the election clock to 0 and draws a new random time-out. */
+  /** Resets the election timer and picks a new random timeout. */
   resetElectionClock(): void {
     this.electionElapsed = 0;
     const { electionTicks, random } = this.options;
     this.electionTimeout = electionTicks + random.below(Math.ceil(electionTicks / 2));
   }
 
-  /** Shortens this time's patience: an election in which the votes are split is held again soon. */
+  /** Shortens the current election timeout, so that a split vote is retried soon. */
   loseHope(): void {
     const { heartbeatTicks, electionTicks, random } = this.options;
     const soon = this.electionElapsed + heartbeatTicks + random.below(Math.ceil(electionTicks / 4));
     this.electionTimeout = Math.min(this.electionTimeout, soon);
   }
 
-  /** Whether this node has heard a leader lately: it then grants no vote that would unseat that leader. */
+  /** Whether this node has heard from a leader recently. If so, it grants no vote that would depose that leader. */
   get trustsLeader(): boolean {
     return this.leaderId !== undefined && this.electionElapsed < this.options.electionTicks;
   }

@@ -1,14 +1,14 @@
 /**
- * What is to go on disk, and what is to be sent before and after. Keeps the one rule on which all
- * promises of Raft rest: a message that promises something leaves only when that is on disk.
+ * Orders disk writes and outgoing messages. Enforces the rule behind all of Raft's guarantees: a message that promises
+ * something is sent only after that state is on disk.
  *
- * Groups go one after another: while one is being written, what comes gathers into the next (group
- * commit). A message that waits is given to the first group that starts after it, so everything the
- * node held when it spoke is in that group or in an earlier one.
+ * Groups are written one at a time. Changes that arrive during a write accumulate in the next group (group commit). A
+ * deferred message joins the first group that starts after it, so all state that the node held when it created the
+ * message is in that group or an earlier one.
  *
- * At once:  append, heartbeat, installSnapshot, timeoutNow (their sender's term and vote are on disk
- *           since it was elected), pre-votes and their answers (they promise nothing).
- * After:    votes and requests for them, and all that answers a leader.
+ *   Immediate:  append, heartbeat, installSnapshot, timeoutNow (the sender's term and vote have been on disk
+ *               since its election); pre-votes and their responses (they promise nothing).
+ *   Deferred:   vote requests, votes, and all responses to a leader.
  */
 import { assert, unreachable } from '@barnabas/common';
 import type { RaftLog } from './raft-log.js';
@@ -17,7 +17,7 @@ import type { HardState, Message, NodeId, PersistGroup, SnapshotMark } from './t
 export class Persistence {
   #now: Message[] = [];
   #waiting: Message[] = [];
-  /** Messages of the group under way that this node sends to itself. */
+  /** Messages in the in-flight group that this node sends to itself. */
   #ownUnderWay: Message[] = [];
   #hardState: HardState | undefined;
   #snapshot: SnapshotMark | undefined;
@@ -51,16 +51,16 @@ export class Persistence {
 
   hardStateChanged(hardState: HardState): void {
     this.#hardState = hardState;
-    // Drops answers of earlier terms that have not been sent: no node has relied on them yet.
+    // Drop unsent responses of earlier terms: no node has relied on them yet.
     this.#waiting = this.#waiting.filter((message) => message.term >= hardState.term);
   }
 
-  /** A snapshot takes the log's place; entries waiting are part of the past. */
+  /** Records that a snapshot replaces the log, which makes pending entries obsolete. */
   snapshotAccepted(mark: SnapshotMark): void {
     this.#snapshot = mark;
   }
 
-  /** A snapshot that is not on disk as such yet; nothing behind it can be applied. */
+  /** Whether an accepted snapshot has yet to be persisted. Later entries cannot be applied until it is. */
   get snapshotPending(): boolean {
     return this.#snapshot !== undefined || this.#underWay?.snapshot !== undefined;
   }
@@ -71,7 +71,7 @@ export class Persistence {
     return messages;
   }
 
-  /** The next group, if none is under way and there is anything in it. */
+  /** Returns the next group, unless one is in flight or there is nothing to write or send. */
   next(): PersistGroup | undefined {
     if (this.#underWay !== undefined) return undefined;
     const somethingNew = this.#hardState !== undefined || this.#snapshot !== undefined || this.#waiting.length > 0;
@@ -89,7 +89,7 @@ export class Persistence {
     return this.#underWay;
   }
 
-  /** The group is on disk. Returns what this node has to tell itself, and the snapshot that is now in force. */
+  /** Called when the group is on disk. Returns the node's messages to itself and the snapshot that took effect. */
   stored(): { readonly own: readonly Message[]; readonly snapshot: SnapshotMark | undefined } {
     const group = this.#underWay;
     assert(group !== undefined, 'a group is under way');

@@ -1,18 +1,17 @@
 /**
- * What a leader knows of one follower, and how it sends to it.
+ * The leader's replication state and flow control for one follower.
  *
- *   probe      it does not know where the logs agree: one append at a time
- *   replicate  it does: appends go out one after another without waiting, up to a window of so many
- *              messages and so many bytes
- *   snapshot   the follower needs entries that are gone: nothing is sent until it has the snapshot
+ *   probe      the match point is unknown: one append is sent at a time
+ *   replicate  the match point is known: appends are pipelined, within a window of messages and bytes
+ *   snapshot   the follower needs compacted entries: nothing is sent until it has the snapshot
  *
- * Legal transitions: probe -> replicate (an append was accepted), replicate -> probe (one was refused),
- * probe | replicate -> snapshot, snapshot -> replicate (it is installed, or what it holds is in the log
- * again), snapshot -> probe (it failed).
+ * Legal transitions: probe -> replicate (an append was accepted), replicate -> probe (an append was rejected), probe |
+ * replicate -> snapshot, snapshot -> replicate (the snapshot is installed, or the follower is within the log again),
+ * snapshot -> probe (the transfer failed).
  *
  * Invariants:
- *   PR1  matchIndex < nextIndex; matchIndex never falls
- *   PR2  beyond one append, what is in flight fits into the window
+ *   PR1  matchIndex < nextIndex; matchIndex never decreases
+ *   PR2  in-flight data exceeds the window by at most one append
  */
 import { assert } from '@barnabas/common';
 import type { Member, NodeId, SnapshotMark } from './types.js';
@@ -28,14 +27,14 @@ interface Inflight {
 }
 
 export type ProgressState =
-  | { readonly kind: 'probe' /** An append is out; wait for its answer or for the next heartbeat's. */; sent: boolean }
-  | { readonly kind: 'replicate' /** Appends not answered yet, in order. */; readonly inflight: Inflight[] }
+  | { readonly kind: 'probe' /** An append is in flight: wait for its response or a heartbeat's. */; sent: boolean }
+  | { readonly kind: 'replicate' /** Unacknowledged appends, in order. */; readonly inflight: Inflight[] }
   | { readonly kind: 'snapshot'; readonly mark: SnapshotMark };
 
 /**
- * When a learner may vote (dissertation, 4.2.1): the log is sent in rounds, each up to where it ended
- * when the round began. A round that took no longer than an election time-out shows that the learner
- * would not hold up commits for longer than an election would.
+ * Decides when a learner can be promoted (dissertation, 4.2.1). The log is sent in rounds, each up to the last index at
+ * the start of the round. If a round takes no longer than an election timeout, the learner would not delay commits for
+ * longer than an election does.
  */
 class CatchUp {
   #target: number;
@@ -52,7 +51,7 @@ class CatchUp {
 
   reached(matchIndex: number, lastIndex: number, electionTicks: number): void {
     if (matchIndex < this.#target) return;
-    // Where nothing more has come meanwhile, the next round is over as it begins.
+    // If no entries arrived in the meantime, the next round is already complete.
     this.isDone = this.#ticks <= electionTicks || matchIndex >= lastIndex;
     this.#target = lastIndex;
     this.#ticks = 0;
@@ -62,15 +61,15 @@ class CatchUp {
 export class Progress {
   state: ProgressState = { kind: 'probe', sent: false };
   matchIndex = 0;
-  /** It has been heard since the last check of the quorum. */
+  /** Whether the follower has responded since the last quorum check. */
   active = false;
-  /** Checks of the quorum in a row in which it had not been heard. */
+  /** The number of consecutive quorum checks without a response. */
   silentChecks = 0;
-  /** The commit index it was last told. */
+  /** The last commit index sent to the follower. */
   commitSent = 0;
-  /** The last round of read barriers in which it confirmed this leader. */
+  /** The last read barrier round in which the follower confirmed this leader. */
   confirmedRound = 0;
-  /** It may have missed appends: send one, if only an empty one, to find out. */
+  /** The follower may have missed appends: send one, even an empty one, to find out. */
   nudge = false;
   #inflightBytes = 0;
   readonly #catchUp: CatchUp;
@@ -86,12 +85,12 @@ export class Progress {
     return this.member.id;
   }
 
-  /** It could vote without holding up commits for long. */
+  /** Whether the follower could vote without delaying commits for long. */
   get isCaughtUp(): boolean {
     return this.#catchUp.isDone && this.state.kind === 'replicate';
   }
 
-  /** Nothing may be sent now but heartbeats. */
+  /** Whether only heartbeats may be sent. */
   isPaused(window: Window): boolean {
     switch (this.state.kind) {
       case 'probe':
@@ -107,7 +106,7 @@ export class Progress {
     this.#catchUp.tick();
   }
 
-  /** An append that ends at lastIndex has been sent. */
+  /** Records that an append ending at lastIndex was sent. */
   sent(lastIndex: number, bytes: number): void {
     const { state } = this;
     if (state.kind === 'probe') {
@@ -119,7 +118,7 @@ export class Progress {
     }
   }
 
-  /** The follower holds everything up to here. */
+  /** Records that the follower has all entries up to matchIndex. */
   accepted(
     matchIndex: number,
     log: { readonly lastIndex: number; readonly firstIndex: number },
@@ -133,7 +132,7 @@ export class Progress {
         this.#inflightBytes -= state.inflight.shift()?.bytes ?? 0;
       }
     } else if (state.kind === 'probe' || matchIndex >= state.mark.index || this.nextIndex >= log.firstIndex) {
-      // One that waits for a snapshot may have got as far by other means: by an append that was late.
+      // A follower that is waiting for a snapshot may have caught up through a delayed append.
       this.nextIndex = this.matchIndex + 1;
       this.#enter({ kind: 'replicate', inflight: [] });
     }
@@ -142,8 +141,8 @@ export class Progress {
   }
 
   /**
-   * The follower refused an append after prevIndex, and can agree at `agreeIndex` at most. False if
-   * the refusal is out of date.
+   * Records that the follower rejected an append after prevIndex and can match at `agreeIndex` at most. Returns false
+   * if the rejection is stale.
    */
   refused(prevIndex: number, agreeIndex: number): boolean {
     const { state } = this;
@@ -160,7 +159,7 @@ export class Progress {
     return true;
   }
 
-  /** An answer to a heartbeat: the way is open, whatever was lost before. */
+  /** Records a heartbeat response: the follower is reachable, even if earlier messages were lost. */
   heard(): void {
     this.active = true;
     if (this.state.kind === 'probe') this.state.sent = false;
@@ -170,7 +169,7 @@ export class Progress {
     this.#enter({ kind: 'snapshot', mark });
   }
 
-  /** The snapshot could not be sent, or was and nothing came back: find out by an append, after the next heartbeat. */
+  /** The snapshot transfer failed or got no response. Probe with an append after the next heartbeat. */
   snapshotEnded(): void {
     if (this.state.kind !== 'snapshot') return;
     this.nextIndex = this.matchIndex + 1;

@@ -1,20 +1,20 @@
 /**
- * One node of a Raft quorum, without disk, network or time: inputs go in by tick, step, propose, read
- * and advance; what is to be done comes out by ready. Owns the current role and the rules about terms
- * that hold for every role; what a role does stands in its own file.
+ * One Raft node, with no disk, network or clock. Inputs arrive through tick, step, propose, read and advance, and ready
+ * returns the work to do. This class owns the current role and the term rules common to all roles. Each role's behavior
+ * is in its own file.
  *
- *            patience ends                majority would vote            majority has voted
+ *            election timeout             majority would vote            majority has voted
  *   follower ------------> preCandidate --------------------> candidate -------------------> leader
- *      ^ ^                  |   ^ patience ends: asks again    |   |                           |
- *      | +------------------+   +--- patience ends ------------+   |                           |
- *      +---- a majority refuses, a leader is heard, or a later term --------------------------+
+ *      ^ ^                  |   ^ timeout: asks again          |   |                           |
+ *      | +------------------+   +--- timeout ------------------+   |                           |
+ *      +---- a majority rejects, a leader is heard, or a higher term -------------------------+
  *                                                    (leader: also when a majority is silent, or it was removed)
- * A follower that its leader hands the lead to becomes a candidate at once.
+ * The target of a leadership transfer goes directly from follower to candidate.
  *
  * Invariants, checked after every call:
- *   RC1  term and commit index never fall
+ *   RC1  the term and the commit index never decrease
  *   RC2  a leader has voted for itself in its term, and that vote is on its disk
- *   RC3  the log's own (raft-log.ts, RL1 to RL5)
+ *   RC3  the log's invariants hold (raft-log.ts, RL1 to RL5)
  * Protocol: docs/protocols/raft.md.
  */
 import { assert } from '@barnabas/common';
@@ -58,16 +58,16 @@ export interface CoreStatus {
   readonly lastIndex: number;
   readonly stableIndex: number;
   readonly commitIndex: number;
-  /** Handed out as committed. */
+  /** The last index returned in Ready as committed. */
   readonly takenIndex: number;
   readonly firstIndex: number;
   readonly snapshot: SnapshotMark;
-  /** Of a leader: the entry that begins its term. */
+  /** Leader only: the index of the first entry of its term. */
   readonly termStartIndex: number | undefined;
-  /** In force here, committed or not. */
+  /** The configuration in effect on this node, committed or not. */
   readonly configuration: Configuration;
   readonly configurationIndex: number;
-  /** Of a leader: whom the lead is being handed to. */
+  /** Leader only: the target of the leadership transfer in progress. */
   readonly transferringTo: NodeId | undefined;
 }
 
@@ -84,18 +84,18 @@ export class RaftCore {
     this.#node = node;
     this.#role = new Follower(node);
     this.#follow(this.#role.enter());
-    // An only voter has no leader to wait for: it stands at once.
+    // A sole voter has no leader to wait for, so it campaigns immediately.
     if (node.isVoter && node.voters.ids.length === 1 && !node.trustsLeader) this.#become('preCandidate');
     this.#check();
   }
 
-  /** Time has passed: one tick, whatever that is. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     this.#follow(this.#role.tick());
     this.#check();
   }
 
-  /** A message has come. */
+  /** Processes an incoming message. */
   step(message: Message): void {
     const node = this.#node;
     if (message.to !== node.id || message.toDirectory !== node.directoryId) return;
@@ -103,7 +103,7 @@ export class RaftCore {
     this.#check();
   }
 
-  /** Appends commands to the log, an entry each; undefined if this node does not lead, or is handing over the lead. */
+  /** Appends one entry per command. Returns undefined if this node is not the leader or is transferring leadership. */
   propose(commands: readonly Uint8Array[]): { firstIndex: number; lastIndex: number; term: number } | undefined {
     if (!(this.#role instanceof Leader)) return undefined;
     const placed = this.#role.propose(commands);
@@ -111,7 +111,7 @@ export class RaftCore {
     return placed && { ...placed, term: this.#node.term };
   }
 
-  /** Appends a change of the membership, which is in force at once. */
+  /** Appends a membership change, which takes effect immediately. */
   changeMembership(change: MembershipChange): { index: number; term: number } | ChangeRefusal {
     if (!(this.#role instanceof Leader)) return 'notLeader';
     const index = this.#role.change(change);
@@ -120,27 +120,30 @@ export class RaftCore {
   }
 
   /**
-   * Begins to hand the lead to a voter, the furthest if none is named; status says until when. Returns
-   * whom.
+   * Starts a leadership transfer to a voter, by default the most up-to-date one, and returns the target. `status` shows
+   * whether the transfer is still in progress.
    */
   transferLeadership(to?: NodeId): NodeId | TransferRefusal {
     if (!(this.#role instanceof Leader)) return 'notLeader';
     return this.#role.transfer(to);
   }
 
-  /** A node that is no member has announced itself. False if it will not be sent the log: this node does not lead, or its id is taken. */
+  /**
+   * Registers a non-member that announced itself. Returns false if it will not receive the log, because this node is
+   * not the leader or the id is taken.
+   */
   observe(member: Member): boolean {
     return this.#role instanceof Leader && this.#role.followers.observe(member);
   }
 
-  /** Asks for a read barrier, answered in Ready by its id. False if this node does not lead. */
+  /** Requests a read barrier, which Ready later reports by id. Returns false if this node is not the leader. */
   read(id: number): boolean {
     if (!(this.#role instanceof Leader)) return false;
     this.#role.addBarrier(id);
     return true;
   }
 
-  /** What is to be done now. The caller carries all of it out; it is not given twice. */
+  /** Returns the pending work. The caller must perform all of it, because it is returned only once. */
   ready(): Ready {
     const { persistence, log } = this.#node;
     if (this.#role instanceof Leader) this.#role.flush();
@@ -160,7 +163,7 @@ export class RaftCore {
     return ready;
   }
 
-  /** The group of the last Ready that had one is on disk. */
+  /** Reports that the most recent persist group is on disk. */
   advance(): void {
     const { own, snapshot } = this.#node.persistence.stored();
     if (snapshot !== undefined) this.#restore = snapshot;
@@ -169,13 +172,13 @@ export class RaftCore {
     this.#check();
   }
 
-  /** A snapshot of this node's own state machine is on disk: the log behind it may go. */
+  /** Reports that a local snapshot is on disk, so the entries that it covers can be discarded. */
   compact(mark: SnapshotMark): void {
     this.#node.log.compact(mark, this.#node.options.keepBehindSnapshotBytes);
     this.#check();
   }
 
-  /** The driver has given up sending a snapshot, or has sent all of it. Without effect if the follower has answered. */
+  /** Reports that the driver finished or abandoned a snapshot transfer. No effect if the follower has responded. */
   snapshotEnded(follower: NodeId): void {
     if (this.#role instanceof Leader) this.#role.followers.get(follower)?.snapshotEnded();
   }
@@ -186,24 +189,24 @@ export class RaftCore {
     return state?.kind === 'snapshot' ? state.mark.index : undefined;
   }
 
-  /** What a replica is known to hold; undefined if this node does not lead, or does not send to it. */
+  /** A replica's match index, or undefined if this node is not the leader or does not replicate to it. */
   matchIndexOf(replica: ReplicaId): number | undefined {
     if (!(this.#role instanceof Leader)) return undefined;
     if (isSame(replica, this.#node)) return this.#node.log.stableIndex;
     return this.#role.followers.from(replica)?.matchIndex;
   }
 
-  /** A learner, or an observer, that could vote without holding up commits for long. */
+  /** Whether a learner or observer could vote without delaying commits for long. */
   isCaughtUp(replica: ReplicaId): boolean {
     return this.#role instanceof Leader && this.#role.followers.from(replica)?.isCaughtUp === true;
   }
 
-  /** Of a leader: those that follow and are no members. */
+  /** Leader only: the followers that are not members. */
   get observers(): readonly Member[] {
     return this.#role instanceof Leader ? this.#role.followers.observers.map(({ member }) => member) : [];
   }
 
-  /** The configuration as of an entry, from the snapshot on. */
+  /** The configuration at an index, which must not precede the snapshot. */
   configurationAt(index: number): Configuration {
     return this.#node.log.configurationAt(index);
   }
@@ -250,13 +253,13 @@ export class RaftCore {
     }
   }
 
-  /** A message of a later term has come. False if it is to be ignored. */
+  /** Handles a message with a higher term. Returns false if the message must be ignored. */
   #admitLaterTerm(message: Message): boolean {
-    // A node that the leader's messages do not reach must not unseat the leader of the nodes that they do reach.
+    // A node that is cut off from the leader must not depose a leader that the others can still hear.
     const isForced = message.type === 'vote' && message.force;
     const asksForVote = message.type === 'preVote' || message.type === 'vote';
     if (asksForVote && !isForced && this.#node.trustsLeader) return false;
-    // A pre-vote is about a term that has not begun.
+    // A pre-vote refers to a term that has not started.
     if (message.type === 'preVote' || (message.type === 'preVoteResponse' && message.granted)) return true;
     this.#node.beginTerm(message.term, undefined);
     this.#node.leaderId = undefined;
@@ -264,12 +267,12 @@ export class RaftCore {
     return true;
   }
 
-  /** A message of an earlier term: its sender is told that the world has moved on, if it would otherwise not learn. */
+  /** Handles a message with a lower term. Sends the current term to a sender that would not otherwise learn it. */
   #answerFromLaterTerm(message: Message): void {
     const node = this.#node;
     if (isFromLeader(message)) {
-      // Without an answer, a leader whose follower has come back with a later term would go on
-      // sending, and the follower, refused its pre-votes by the others, would wait for ever.
+      // If a follower returns with a higher term and does not respond, the leader keeps sending, the other nodes reject
+      // the follower's pre-votes, and the follower waits forever.
       node.send(senderOf(message), { type: 'heartbeatResponse', round: 0 });
     } else if (message.type === 'preVote') {
       node.send(senderOf(message), { type: 'preVoteResponse', granted: false });
@@ -278,7 +281,7 @@ export class RaftCore {
     }
   }
 
-  /** Another node leads this node's term. */
+  /** Accepts another node as the leader of the current term. */
   #yieldTo(leaderId: NodeId): void {
     assert(this.#role.name !== 'leader', 'a term has one leader', { term: this.#node.term, other: leaderId });
     if (this.#role.name !== 'follower') {
@@ -287,7 +290,7 @@ export class RaftCore {
     }
   }
 
-  /** Carries out what a role wants to become. */
+  /** Performs the transition that a role requested. */
   #follow(transition: Transition): void {
     if (transition === undefined) return;
     if (transition === 'follower') this.#node.leaderId = undefined;

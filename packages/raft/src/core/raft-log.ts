@@ -1,43 +1,43 @@
 /**
- * The log as this node's core holds it: the entries in memory, and how far they are stored, committed
- * and handed out. Does no I/O: the driver stores what (stableIndex, lastIndex] holds.
+ * The core's in-memory log, and the indexes up to which it is persisted, committed and taken for applying. Performs no
+ * I/O: the driver persists the entries in (stableIndex, lastIndex].
  *
  *   base          snapshot        taken      commit
  *    |---------------|--------------|-----------|-------------|  lastIndex
- *    entries kept for late followers       stableIndex lies anywhere from taken to lastIndex
+ *    entries kept for lagging followers    stableIndex is anywhere from taken to lastIndex
  *
  * Invariants:
  *   RL1  base <= snapshot <= taken <= commit <= lastIndex
- *   RL2  taken <= stableIndex <= lastIndex: only what is on this node's disk is applied
- *   RL3  indexes have no gaps, terms never fall from one entry to the next
- *   RL4  commit never falls, and no committed entry is ever replaced
- *   RL5  the configuration in force is that of the last change in the log, or the one as of the base
+ *   RL2  taken <= stableIndex <= lastIndex: only entries on this node's disk are applied
+ *   RL3  indexes have no gaps, and terms never decrease from one entry to the next
+ *   RL4  commit never decreases, and no committed entry is ever replaced
+ *   RL5  the current configuration is that of the last change in the log, or else the one at the base
  * Protocol: docs/protocols/raft.md, section 3.
  */
 import { assert, present } from '@barnabas/common';
 import { Configurations, NO_MEMBERS } from './configuration.js';
 import type { Configuration, Entry, SnapshotMark } from './types.js';
 
-/** What an entry takes in memory and on the wire beside its command, roughly. */
+/** The approximate size of an entry in memory and on the wire, excluding its command. */
 const ENTRY_OVERHEAD_BYTES = 64;
 
 export const entryBytes = (entry: Entry): number => entry.command.length + ENTRY_OVERHEAD_BYTES;
 
 export class RaftLog {
-  /** The entry before the first one held; {0, 0} at the very beginning. */
+  /** The entry before the first one in memory; initially {0, 0}. */
   #base: SnapshotMark;
   #snapshot: SnapshotMark;
   #entries: Entry[];
   #stableIndex: number;
-  /** Up to where the group under way will make the log stable; lowered if entries in it are replaced meanwhile. */
+  /** The last index that the in-flight group will make stable. Lowered if its entries are replaced meanwhile. */
   #storingIndex = 0;
   #commitIndex: number;
   #takenIndex: number;
   readonly #configurations: Configurations;
 
   /**
-   * A log as read from disk: everything in it is stable; what the snapshot contains is committed and
-   * applied. `configuration` is the one as of the snapshot.
+   * Creates a log from recovered state. All entries are stable, and the snapshot's contents are committed and applied.
+   * `configuration` is the configuration as of the snapshot.
    */
   constructor(snapshot: SnapshotMark, entries: readonly Entry[], configuration: Configuration = NO_MEMBERS) {
     this.#configurations = new Configurations(snapshot.index, configuration);
@@ -69,24 +69,24 @@ export class RaftLog {
   get snapshot(): SnapshotMark {
     return this.#snapshot;
   }
-  /** The configuration in force, committed or not. */
+  /** The current configuration, committed or not. */
   get configuration(): Configuration {
     return this.#configurations.latest;
   }
-  /** The entry that it came with. */
+  /** The index of the entry that introduced the current configuration. */
   get configurationIndex(): number {
     return this.#configurations.latestIndex;
   }
-  /** The configuration that was in force at an entry, from the snapshot on. */
+  /** The configuration at an index, which must not precede the snapshot. */
   configurationAt(index: number): Configuration {
     return this.#configurations.at(index);
   }
-  /** The first entry held in memory, if there is any. */
+  /** The index of the first entry in memory, if there is one. */
   get firstIndex(): number {
     return this.#base.index + 1;
   }
 
-  /** The term of the entry, 0 for index 0; undefined where the log does not reach, at either end. */
+  /** The term of an entry: 0 for index 0, and undefined for an index outside the log. */
   termAt(index: number): number | undefined {
     if (index === this.#base.index) return this.#base.term;
     return this.#entries[index - this.#base.index - 1]?.term;
@@ -96,12 +96,12 @@ export class RaftLog {
     return this.termAt(mark.index) === mark.term;
   }
 
-  /** Whether a log that ends so contains all that this one could have committed. */
+  /** Whether a log with this last index and term is at least as up to date as this one. */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
 
-  /** Entries from an index on, up to about maxBytes; at least one if there is one. */
+  /** Returns up to about maxBytes of entries starting at an index, and at least one entry if any exists. */
   slice(from: number, maxBytes: number): Entry[] {
     assert(from >= this.firstIndex, 'entries are sliced only where the log still holds them', { from });
     const first = from - this.#base.index - 1;
@@ -114,8 +114,8 @@ export class RaftLog {
   }
 
   /**
-   * The highest index, at most `index`, whose term is at most `term`: where two logs can still agree
-   * when one of them holds `term` at `index`. The base if everything held is of later terms.
+   * The highest index up to `index` whose term is at most `term`: the last point where this log can match one that has
+   * `term` at `index`. Returns the base if all entries in memory have higher terms.
    */
   lastIndexWithTermUpTo(index: number, term: number): SnapshotMark {
     let at = Math.min(index, this.lastIndex);
@@ -123,14 +123,14 @@ export class RaftLog {
     return { index: at, term: this.termAt(at) ?? 0 };
   }
 
-  /** A leader's own new entry. */
+  /** Appends an entry created by this node as leader. */
   append(entry: Entry): void {
     this.#push(entry);
   }
 
   /**
-   * What a leader sent after an entry that both hold. Entries held already are kept; from the first
-   * that differs on, the log is replaced. Returns the last index that is now known to agree.
+   * Accepts the leader's entries after a matching entry. Keeps the entries already present, and overwrites the log from
+   * the first conflict. Returns the last index now known to match.
    */
   accept(prevIndex: number, entries: readonly Entry[]): number {
     for (const entry of entries) {
@@ -153,15 +153,15 @@ export class RaftLog {
     this.#commitIndex = index;
   }
 
-  /** Entries that are not on disk yet; until `stored` the group is under way. */
+  /** Returns the entries that are not yet on disk. They are in flight until `stored` is called. */
   takeUnstable(): Entry[] {
     this.#storingIndex = this.lastIndex;
     return this.#entries.slice(this.#stableIndex - this.#base.index);
   }
 
-  /** The group last taken is on disk. */
+  /** Records that the last group taken is on disk. */
   stored(): void {
-    // Entries replaced while they were being written are not stable: their successors are written next.
+    // Entries replaced during the write are not stable. Their replacements are written next.
     this.#stableIndex = Math.max(this.#stableIndex, this.#storingIndex);
     this.#storingIndex = 0;
   }
@@ -175,7 +175,7 @@ export class RaftLog {
     return taken;
   }
 
-  /** This node's own snapshot is on disk: forget entries in it, but for about keepBytes of the newest. */
+  /** Discards the entries covered by a persisted local snapshot, except for about keepBytes of the newest. */
   compact(mark: SnapshotMark, keepBytes: number): void {
     if (mark.index <= this.#snapshot.index) return;
     assert(mark.index <= this.#takenIndex && this.holds(mark), 'a snapshot contains only what was applied', {
@@ -192,7 +192,7 @@ export class RaftLog {
     this.#configurations.compactedTo(keepFrom);
   }
 
-  /** A leader's snapshot takes the place of the whole log. */
+  /** Replaces the whole log with the leader's snapshot. */
   restore(mark: SnapshotMark, configuration: Configuration): void {
     assert(mark.index > this.#commitIndex, 'a snapshot never takes a log back', {
       index: mark.index,

@@ -1,15 +1,15 @@
 /**
- * Linearizable reads without writing (dissertation, 6.4). By read index: a barrier notes the commit
- * index, and is proven when a majority has answered a round of heartbeats that began after it.
+ * Linearizable reads without a write, using ReadIndex (dissertation, 6.4). A barrier records the commit index, and is
+ * confirmed when a majority has responded to a heartbeat round that started after it.
  *
  * Invariants:
- *   RB1  a barrier's index is at least the commit index of when it was asked for, and that index was
- *        known to this leader, which it is only once an entry of its own term is committed
+ *   RB1  a barrier's index is at least the commit index at the time of the request. The leader knows that
+ *        index only once an entry of its own term is committed
  */
 import type { Ready } from './types.js';
 
 export class ReadBarriers {
-  /** Asked for, and part of no round yet. */
+  /** Barriers that were requested but are not yet part of a round. */
   #waiting: number[] = [];
   #rounds: { readonly round: number; readonly index: number; readonly ids: readonly number[] }[] = [];
   #round = 0;
@@ -19,7 +19,7 @@ export class ReadBarriers {
     return this.#round;
   }
 
-  /** Whether barriers wait for the next round of heartbeats to begin. */
+  /** Whether any barriers are waiting for the next heartbeat round. */
   get isDue(): boolean {
     return this.#waiting.length > 0;
   }
@@ -28,14 +28,14 @@ export class ReadBarriers {
     this.#waiting.push(id);
   }
 
-  /** Begins a round for all barriers waiting. */
+  /** Starts a round for all waiting barriers. */
   begin(commitIndex: number): void {
     this.#round++;
     if (this.#waiting.length > 0) this.#rounds.push({ round: this.#round, index: commitIndex, ids: this.#waiting });
     this.#waiting = [];
   }
 
-  /** Takes the barriers of the rounds that are proven, which are the oldest. */
+  /** Removes and returns the barriers of the confirmed rounds, which are always the oldest. */
   confirm(isProven: (round: number) => boolean): { id: number; index: number }[] {
     const proven: Ready['reads'][number][] = [];
     for (let first = this.#rounds[0]; first !== undefined && isProven(first.round); first = this.#rounds[0]) {
@@ -46,7 +46,7 @@ export class ReadBarriers {
     return proven;
   }
 
-  /** All barriers that are not proven. */
+  /** Removes and returns all unconfirmed barriers. */
   abandon(): number[] {
     const ids = [...this.#rounds.flatMap(({ ids }) => ids), ...this.#waiting];
     this.#rounds = [];

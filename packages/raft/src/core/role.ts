@@ -1,17 +1,17 @@
 /**
- * What the four roles have in common. A role changes the node's shared state and sends messages; it
- * never changes into another role itself but says so, and RaftCore does it.
+ * The interface of the four roles. A role updates the node's shared state and sends messages. It never switches roles
+ * itself: it returns a transition, which RaftCore performs.
  */
 import type { Message, RoleName } from './types.js';
 
-/** What a role wants to become. `transferred`: a candidate, because the leader has asked for it. */
+/** The next role. `transferred` means candidate, at the leader's request. */
 export type Transition = RoleName | 'transferred' | undefined;
 
 export interface Role {
   readonly name: RoleName;
-  /** Called once, when the role begins. */
+  /** Called once, on entering the role. */
   enter(): Transition;
   tick(): Transition;
-  /** A message of the node's own term (or a pre-vote's answer); requests for votes do not come here. */
+  /** Handles a message of the current term, or a pre-vote response. Vote requests are handled elsewhere. */
   step(message: Message): Transition;
 }

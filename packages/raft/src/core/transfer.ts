@@ -1,13 +1,13 @@
 /**
- * Hands the lead to another voter (dissertation, 3.10): the leader takes no new proposals, sends the target
- * the rest of the log, and then tells it to stand for election at once. After an election time-out the
- * leader gives the transfer up and takes proposals again: the target may be dead.
+ * A leadership transfer (dissertation, 3.10). The leader stops accepting proposals, sends the target the rest of the
+ * log, and tells it to campaign immediately. After an election timeout the leader assumes that the target may be dead,
+ * aborts the transfer and accepts proposals again.
  */
 import type { NodeId } from './types.js';
 
 export class Transfer {
   #elapsed = 0;
-  /** The target is to be told, or told again: nothing says that it has heard it. */
+  /** Whether timeoutNow is due. It is resent periodically, because it is never acknowledged. */
   isDue = true;
 
   constructor(
@@ -15,7 +15,7 @@ export class Transfer {
     readonly patience: number,
   ) {}
 
-  /** False when it is time to give up. */
+  /** Returns false once the transfer has timed out. */
   tick(heartbeatTicks: number): boolean {
     this.#elapsed++;
     if (this.#elapsed % heartbeatTicks === 0) this.isDue = true;

@@ -1,44 +1,47 @@
 /**
- * What goes into the Raft core and comes out of it: entries, messages between nodes, and Ready.
- * No behaviour. Words of the Raft paper. Indexes and terms begin at 1; 0 means "before the first".
+ * The inputs and outputs of the Raft core: entries, messages between nodes, and Ready. Types only, named as in the Raft
+ * paper. Indexes and terms start at 1, and 0 means "before the first".
  */
 
 export type NodeId = number;
 
 export type RoleName = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
-/** Who a replica is: a node with another disk is another replica (KIP-853). */
+/** A replica's identity. The same node with a different disk is a different replica (KIP-853). */
 export interface ReplicaId {
   readonly id: NodeId;
   readonly directoryId: string;
 }
 
-/** A replica, and where it is reached. */
+/** A replica and its address. */
 export interface Member extends ReplicaId {
   readonly endpoint: string;
 }
 
-/** Who takes part. Voters elect and are counted; learners only follow. In force from when it is appended. */
+/**
+ * The quorum's members. Voters elect and count toward majorities; learners only replicate. A configuration takes effect
+ * when it is appended.
+ */
 export interface Configuration {
   readonly voters: readonly Member[];
   readonly learners: readonly Member[];
 }
 
-/** A change of the membership. Each concerns one member. */
+/** A membership change, which affects exactly one member. */
 export type MembershipChange =
   | { readonly kind: 'addLearner'; readonly member: Member }
   /** A learner becomes a voter. */
   | { readonly kind: 'promote'; readonly id: NodeId }
-  /** A voter or learner takes part no more. */
+  /** A voter or learner leaves the quorum. */
   | { readonly kind: 'remove'; readonly id: NodeId }
-  /** A member is reached elsewhere. */
+  /** A member's endpoint changes. */
   | { readonly kind: 'update'; readonly member: Member };
 
 export type EntryKind = 'command' | 'noop' | MembershipChange['kind'];
 
 /**
- * One entry of the log. `noop` is the first entry of each leader; it carries no command. A change of
- * the membership carries the whole configuration that it leads to, encoded (configuration.ts).
+ * A log entry. `noop` is each leader's first entry and has no command. A membership change carries the whole resulting
+ * configuration, encoded as in configuration.ts.
  */
 export interface Entry {
   readonly index: number;
@@ -47,13 +50,13 @@ export interface Entry {
   readonly command: Uint8Array;
 }
 
-/** What must survive a crash beside the entries. */
+/** The state that must survive a crash in addition to the entries. */
 export interface HardState {
   readonly term: number;
   readonly votedFor: NodeId | undefined;
 }
 
-/** Names a snapshot: the last entry it contains. The core never sees more of it. */
+/** Identifies a snapshot by its last entry. The core never sees a snapshot's content. */
 export interface SnapshotMark {
   readonly index: number;
   readonly term: number;
@@ -63,19 +66,19 @@ interface Envelope {
   readonly from: NodeId;
   readonly fromDirectory: string;
   readonly to: NodeId;
-  /** A node with another disk than the one that is meant does not take the message for its own. */
+  /** The recipient's directory id. A node with a different disk ignores the message. */
   readonly toDirectory: string;
-  /** The sender's term; in a pre-vote, the term it would like to begin. */
+  /** The sender's term or, in a pre-vote, the term that it wants to start. */
   readonly term: number;
 }
 
-/** Would you vote for me, were I to start an election? Changes nothing on either side. */
+/** Asks whether the recipient would vote for the sender in an election. Changes no state on either side. */
 export interface PreVote extends Envelope {
   readonly type: 'preVote';
   readonly lastIndex: number;
   readonly lastTerm: number;
 }
-/** `term` is the term asked for if granted, else the responder's own. */
+/** `term` is the requested term if granted, and otherwise the responder's term. */
 export interface PreVoteResponse extends Envelope {
   readonly type: 'preVoteResponse';
   readonly granted: boolean;
@@ -84,7 +87,7 @@ export interface Vote extends Envelope {
   readonly type: 'vote';
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The leader itself has asked for this election: voters that still trust that leader may vote all the same. */
+  /** The leader requested this election, so voters may vote even if they still trust that leader. */
   readonly force: boolean;
 }
 export interface VoteResponse extends Envelope {
@@ -101,15 +104,15 @@ export interface Append extends Envelope {
 }
 export interface AppendResponse extends Envelope {
   readonly type: 'appendResponse';
-  readonly result: /** The follower holds everything up to matchIndex on disk, as the leader does. */
+  readonly result: /** The follower's log matches the leader's up to matchIndex, on disk. */
     | { readonly ok: true; readonly matchIndex: number }
     /**
-     * It does not hold (prevIndex, prevTerm) of the append. It may agree with the leader at hintIndex,
-     * where it holds an entry of hintTerm, and nowhere above.
+     * The follower does not have the append's (prevIndex, prevTerm). The highest index at which it can match the leader
+     * is hintIndex, where its entry has hintTerm.
      */
     | { readonly ok: false; readonly prevIndex: number; readonly hintIndex: number; readonly hintTerm: number };
 }
-/** The leader is alive. `round` grows with each round of read barriers. */
+/** Signals that the leader is alive. `round` increases with each round of read barriers. */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat';
   readonly commitIndex: number;
@@ -122,8 +125,8 @@ export interface HeartbeatResponse extends Envelope {
   readonly lacksEntries?: boolean | undefined;
 }
 /**
- * Leader to follower: start from this snapshot. On its way the driver adds the snapshot's content,
- * and hands the message to the follower's core when that content is on the follower's disk.
+ * Tells a follower to restore from a snapshot. The driver transfers the snapshot's content, and passes this message to
+ * the follower's core once the content is on the follower's disk.
  */
 export interface InstallSnapshot extends Envelope {
   readonly type: 'installSnapshot';
@@ -131,7 +134,7 @@ export interface InstallSnapshot extends Envelope {
   /** The configuration as of the snapshot. */
   readonly configuration: Configuration;
 }
-/** Leader to a voter that holds its whole log: stand for election at once (dissertation, 3.10). */
+/** Tells a fully caught-up voter to campaign immediately (dissertation, 3.10). */
 export interface TimeoutNow extends Envelope {
   readonly type: 'timeoutNow';
 }
@@ -148,30 +151,30 @@ export type Message =
   | InstallSnapshot
   | TimeoutNow;
 
-/** One group to put on disk, atomically and synced, in this order: snapshot, entries, hard state. */
+/** A group to write atomically and sync, in this order: snapshot, entries, hard state. */
 export interface PersistGroup {
-  /** A snapshot received: replaces the whole log. Its content is on disk already. */
+  /** A received snapshot, which replaces the whole log. Its content is already on disk. */
   readonly snapshot: SnapshotMark | undefined;
-  /** Replace everything from the first one's index on. */
+  /** These entries overwrite the log from the index of the first. */
   readonly entries: readonly Entry[];
   /** Present if it has changed. */
   readonly hardState: HardState | undefined;
-  /** To send once the group is on disk, and not before: they promise what is in it. */
+  /** Messages to send only after the group is on disk, because they depend on its contents. */
   readonly messages: readonly Message[];
 }
 
-/** What the driver is to do now. */
+/** The work that the driver must perform. */
 export interface Ready {
-  /** May be sent at once. */
+  /** Messages that can be sent immediately. */
   readonly messages: readonly Message[];
-  /** Given only while no earlier group is under way; answered by advance(). */
+  /** Set only if no earlier group is in flight. Call advance() once it is on disk. */
   readonly persist: PersistGroup | undefined;
   /** The state machine replaces its state by this snapshot, which is on disk, before it applies `committed`. */
   readonly restore: SnapshotMark | undefined;
-  /** To apply, in order. All are on this node's disk as well. */
+  /** Entries to apply, in order. All of them are on this node's disk. */
   readonly committed: readonly Entry[];
-  /** Read barriers proven: they may be answered when `index` has been applied. */
+  /** Confirmed read barriers. Each can be resolved once its `index` has been applied. */
   readonly reads: readonly { readonly id: number; readonly index: number }[];
-  /** Read barriers that this node can no longer prove. */
+  /** Read barriers that this node can no longer confirm. */
   readonly readsLost: readonly number[];
 }

@@ -1,4 +1,4 @@
-/** The voters of one configuration, and what a majority of them says. */
+/** The voters of one configuration, and majority calculations over them. */
 import { present } from '@barnabas/common';
 import { isSame } from './configuration.js';
 import type { Member, NodeId, ReplicaId } from './types.js';
@@ -31,7 +31,7 @@ export class Voters {
     return present(descending[this.majority - 1], 'value of a majority');
   }
 
-  /** What an election has come to. */
+  /** The outcome of an election, given the votes so far. */
   outcome(votes: ReadonlyMap<NodeId, boolean>): Outcome {
     const granted = this.ids.filter((id) => votes.get(id) === true).length;
     const refused = this.ids.filter((id) => votes.get(id) === false).length;

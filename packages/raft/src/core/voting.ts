@@ -1,10 +1,10 @@
 /**
- * How any node, whatever its role, answers a request for its vote or pre-vote. The request's term is
- * the node's own by now; in a pre-vote it may be later. Whether it votes itself does not matter: one
- * that was promoted may not know it yet, and the candidate, which does, asks it by its own name.
+ * Handles vote and pre-vote requests in any role. By this point the request's term equals the node's, except that a
+ * pre-vote's may be higher. The node responds even if it does not consider itself a voter: it may not yet know of its
+ * promotion, while the candidate does.
  *
- * VO1  one vote in a term, to a log at least as up to date as this one (Raft paper, 5.2 and 5.4.1).
- * VO2  a pre-vote changes nothing here, so it can be given to several (dissertation, 9.6).
+ *   VO1  one vote per term, for a log at least as up to date as this one (Raft paper, 5.2 and 5.4.1).
+ *   VO2  a pre-vote changes no state, so it can be granted to several nodes (dissertation, 9.6).
  */
 import { senderOf } from './node-state.js';
 import type { NodeState } from './node-state.js';
@@ -14,7 +14,7 @@ export function answerVote(node: NodeState, request: Vote): void {
   const granted = node.rules.grantsVote(node, request);
   if (granted) {
     node.voteFor(request.from);
-    // Having voted, this node waits for a whole time-out before it stands itself: the candidate has time to win.
+    // After voting, wait a full election timeout before campaigning, to give the candidate time to win.
     node.electionElapsed = 0;
   }
   node.send(senderOf(request), { type: 'voteResponse', granted });

@@ -1,8 +1,8 @@
 /**
- * Feeds the state machine: committed entries in order, and snapshots that replace its state. A restore takes
- * time; entries that are committed meanwhile wait behind it.
+ * Applies committed entries to the state machine in order, and restores it from snapshots. Entries committed during a
+ * restore wait until it completes.
  *
- * Invariant: the state machine sees each index once and without gaps between two restores.
+ * Invariant: between two restores, the state machine sees each index exactly once, without gaps.
  */
 import { assert } from '@barnabas/common';
 import type { Entry, SnapshotMark } from '../core/index.js';
@@ -14,7 +14,7 @@ export class Applier {
   #applied: SnapshotMark;
   readonly #tasks: Task[] = [];
   #restoring = false;
-  /** The next thing that counts is the restore of a newer snapshot. */
+  /** Whether entries are skipped until a newer snapshot is restored. */
   #outdated = false;
 
   constructor(
@@ -32,13 +32,13 @@ export class Applier {
     return this.#applied;
   }
 
-  /** Nothing waits and no restore is under way: the state machine may be asked for its image. */
+  /** Whether nothing is queued and no restore is in progress, so a snapshot can be taken. */
   get idle(): boolean {
     return !this.#restoring && this.#tasks.length === 0;
   }
 
   restore(mark: SnapshotMark): void {
-    // Whatever waits is part of the snapshot.
+    // The snapshot covers all queued work.
     this.#tasks.length = 0;
     this.#tasks.push({ restore: mark });
   }
@@ -47,7 +47,7 @@ export class Applier {
     if (entries.length > 0) this.#tasks.push({ entries });
   }
 
-  /** Does what can be done now. */
+  /** Runs queued tasks until the queue is empty or a restore is in progress. */
   run(): void {
     for (let task = this.#next(); task !== undefined; task = this.#next()) {
       if ('entries' in task) this.#apply(task.entries);
@@ -73,8 +73,8 @@ export class Applier {
   async #restore(mark: SnapshotMark): Promise<void> {
     this.#restoring = true;
     const snapshot = this.readSnapshot();
-    // While an earlier restore took its time, a still newer snapshot may have come into force: its own
-    // restore is about to come, and all that lies between is part of it.
+    // A newer snapshot may have taken effect during an earlier restore. Its restore will follow, and it covers all
+    // entries in between.
     this.#outdated = snapshot.index !== mark.index;
     if (!this.#outdated) {
       await this.stateMachine.restore(snapshot);

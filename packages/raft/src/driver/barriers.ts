@@ -1,4 +1,4 @@
-/** Read barriers on their way: first until the core has proven them, then until their index is applied. */
+/** Pending read barriers. Each waits until the core confirms it, and then until its index is applied. */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';

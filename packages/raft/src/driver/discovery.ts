@@ -1,13 +1,12 @@
 /**
- * Decides which nodes this node keeps connections with, and announces it to the others while it has no vote.
+ * Decides which nodes to stay connected to, and announces this node to the others while it is not a voter.
  *
- * Of two voters, the one with the lower id calls the other. A node without a vote calls every voter
- * that it knows of, and its bootstrap servers, and announces itself to all of them at intervals. The
- * leader sends it the log from then on. The answers name the voters, so that one address is enough to
- * find them all; once the node is a learner, its own log names them as well.
+ * Between two voters, the one with the lower id dials. A non-voter dials every voter that it knows and its bootstrap
+ * servers, and periodically announces itself to all of them. The leader then replicates to it. The responses list the
+ * voters, so one address is enough to discover them all. Once the node is a learner, its own log lists them too.
  *
- * A voter that knows of no leader for long does the same: it may have been removed while it was away,
- * and then the others neither call it nor answer when it stands for election.
+ * A voter that has known no leader for a long time does the same. It may have been removed while it was offline, in
+ * which case the others neither dial it nor respond when it campaigns.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import { isSame } from '../core/index.js';
@@ -26,12 +25,12 @@ export interface DiscoveryPorts {
   readonly knowsLeader: () => boolean;
 }
 
-/** So many intervals without a leader are more than an election takes. */
+/** This many intervals without a leader is longer than an election takes. */
 const LOST_AFTER_INTERVALS = 10;
 
 export class Discovery {
   #configuration: Configuration | undefined;
-  /** The voters as another node has named them; used while this node's own log names none. */
+  /** The voters as reported by another node, used while this node's own log lists none. */
   #told: readonly Member[] = [];
   #targets = '';
   #timer: Timer | undefined;
@@ -39,7 +38,7 @@ export class Discovery {
 
   constructor(readonly ports: DiscoveryPorts) {}
 
-  /** Who votes, as far as this node knows. */
+  /** The voters known to this node. */
   get voters(): readonly Member[] {
     const own = this.#configuration?.voters ?? [];
     return own.length > 0 ? own : this.#told;
@@ -54,7 +53,7 @@ export class Discovery {
     this.#timer?.cancel();
   }
 
-  /** The configuration in force; the same object while it is the same. */
+  /** Sets the current configuration. An unchanged configuration is the same object. */
   follow(configuration: Configuration): void {
     if (configuration === this.#configuration) return;
     this.#configuration = configuration;
@@ -66,7 +65,7 @@ export class Discovery {
     this.#connect();
   }
 
-  /** A voter in touch with the others. */
+  /** Whether this node is a voter in contact with the others. */
   get #belongs(): boolean {
     if (this.#intervalsWithoutLeader >= LOST_AFTER_INTERVALS) return false;
     return this.#configuration?.voters.some((voter) => isSame(voter, this.ports.self)) === true;

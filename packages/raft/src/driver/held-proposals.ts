@@ -1,4 +1,4 @@
-/** Proposals that came while the lead was on its way to another node. Nothing of them has been appended. */
+/** Proposals received during a leadership transfer. None of them has been appended. */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { Committed } from '../types.js';
@@ -16,7 +16,7 @@ export class HeldProposals {
   #commands = 0;
   #bytes = 0;
 
-  /** How many indexes they will take. */
+  /** The number of log indexes that the held proposals will use. */
   get commands(): number {
     return this.#commands;
   }
@@ -32,7 +32,7 @@ export class HeldProposals {
     return done.promise;
   }
 
-  /** All of them, in order; they are held no longer. */
+  /** Removes and returns all held proposals, in order. */
   take(): readonly Held[] {
     const all = this.#all;
     this.#all = [];

@@ -1,11 +1,10 @@
 /**
- * Changes of the quorum's membership and transfers of the lead, as callers ask for them: what the core
- * does in single steps is carried through here, and waited for. Keeps no state of Raft: after each pass
- * of the driver it looks at the core again.
+ * Runs membership changes and leadership transfers for callers, by sequencing the core's single steps and waiting for
+ * each. Keeps no Raft state: it re-examines the core after each driver pass.
  *
  * Invariants:
- *   MEM1  one change at a time, and none beside a transfer
- *   MEM2  each call ends once; at its deadline at the latest
+ *   MEM1  one change runs at a time, and none during a transfer
+ *   MEM2  each call settles exactly once, no later than its deadline
  */
 import { deferred } from '@barnabas/common';
 import type { Deferred, Timers } from '@barnabas/common';
@@ -18,15 +17,15 @@ export interface MembershipPorts {
   readonly self: Member;
   readonly core: RaftCore;
   readonly timers: Timers;
-  /** Nodes that have announced themselves to this node lately. */
+  /** Nodes that recently announced themselves to this node. */
   readonly observers: () => readonly Member[];
   readonly notController: () => BarnabasError;
-  /** The core has changed: a pass of the driver is due. */
+  /** Schedules a driver pass after a change to the core. */
   readonly wake: () => void;
 }
 
 interface Waiting {
-  /** Looks at the core: undefined to wait on. May throw. */
+  /** Checks the core's state. Returns undefined to keep waiting. May throw. */
   readonly look: () => unknown;
   readonly done: Deferred<unknown>;
 }
@@ -34,7 +33,7 @@ interface Waiting {
 export class Membership {
   #waiting: Waiting[] = [];
   #isBusy = false;
-  /** The deadline of the call under way has passed. */
+  /** Whether the deadline of the current call has passed. */
   #isLate = false;
 
   constructor(readonly ports: MembershipPorts) {}
@@ -86,7 +85,7 @@ export class Membership {
     });
   }
 
-  /** After each pass: what has come about? */
+  /** Re-evaluates the waiting conditions. Called after each pass. */
   look(): void {
     const all = this.#waiting;
     this.#waiting = [];
@@ -101,13 +100,13 @@ export class Membership {
     }
   }
 
-  /** The deadline has passed, or the node stops. */
+  /** Rejects all waiters, when the deadline passes or the node stops. */
   end(): void {
     this.#isLate = true;
     for (const { done } of this.#waiting.splice(0)) done.reject(unknownOutcome());
   }
 
-  /** Runs a call by itself, up to its deadline. */
+  /** Runs a call exclusively, with a deadline. */
   async #alone<T>(timeoutMs: number, run: () => Promise<T>): Promise<T> {
     if (this.#isBusy) throw this.#refused('busy');
     this.#isBusy = true;
@@ -121,7 +120,7 @@ export class Membership {
     }
   }
 
-  /** This node leads and has committed an entry of its term: it may begin changes. */
+  /** Resolves once this leader has committed an entry of its term and can start changes. */
   #leading(): Promise<{ readonly term: number }> {
     const { core } = this.ports;
     const leads = (): boolean => core.status.role === 'leader';
@@ -147,7 +146,7 @@ export class Membership {
     const { core } = this.ports;
     return this.#until(() => {
       const { commitIndex, role, term } = core.status;
-      // Also by a leader that has stepped down with it: it removed itself.
+      // This also covers a leader that stepped down because it committed its own removal.
       if (commitIndex >= placed.index && core.termAt(placed.index) === placed.term) return true;
       if (role !== 'leader' || term !== placed.term) throw unknownOutcome();
       return undefined;
@@ -169,12 +168,12 @@ export class Membership {
         await this.#committed(placed);
         return;
       }
-      // It has fallen behind again in this very moment.
+      // On 'behind', the learner has just fallen behind again, so retry.
       if (placed !== 'behind') throw this.#refused(placed);
     }
   }
 
-  /** It is a member already: nothing but its endpoint can change. */
+  /** Handles a node that is already a member: only its endpoint can change. */
   async #move(voter: ReplicaKey & { readonly endpoint?: string }, known: Member, term: number): Promise<void> {
     const { endpoint } = voter;
     if (!isMeant(voter, known) || endpoint === undefined || endpoint === known.endpoint) {

@@ -1,6 +1,6 @@
 /**
- * When this node last heard from each other one, and which nodes without a vote have announced
- * themselves lately. For status alone: whom a leader sends the log to, the core knows.
+ * Tracks when this node last heard from each peer, and which non-voters announced themselves recently. Used only for
+ * status: the core tracks which nodes a leader replicates to.
  */
 import type { Clock } from '@barnabas/common';
 import type { Member, ReplicaId } from '../core/index.js';
@@ -11,7 +11,7 @@ export class Observers {
 
   constructor(
     readonly clock: Clock,
-    /** One that is silent for so long is not listed any more. */
+    /** An observer that is silent for this long is no longer listed. */
     readonly sessionMs: number,
   ) {}
 
@@ -23,7 +23,7 @@ export class Observers {
     this.#announced.set(keyOf(member), member);
   }
 
-  /** Rounded; -1 if never. */
+  /** Milliseconds since the last contact, rounded, or -1 if there was none. */
   lastContactMs(replica: ReplicaId): number {
     const heard = this.#lastHeard.get(keyOf(replica));
     return heard === undefined ? -1 : Math.max(0, Math.round(this.clock.monotonic() - heard));

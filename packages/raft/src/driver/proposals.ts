@@ -1,7 +1,7 @@
 /**
- * Proposals that wait for their commit. Each ends exactly once:
- *   resolved                  its entries have been applied here as they were proposed
- *   REQUEST_TIMED_OUT         the leadership that took it is over, or the node stops; it may still be committed
+ * Proposals waiting to be committed. Each settles exactly once:
+ *   resolved                  its entries have been applied on this node as proposed
+ *   REQUEST_TIMED_OUT         the node lost leadership or is stopping; the proposal may still be committed
  */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
@@ -18,12 +18,12 @@ export class Proposals {
   #waiting: Waiting[] = [];
   #bytes = 0;
 
-  /** Bytes of commands that wait. */
+  /** The total size of the waiting commands. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** All that wait are of one leadership: `dropOthers` comes before the first of another. */
+  /** All waiting proposals belong to one term: call `dropOthers` before adding the first of a new term. */
   add(placed: Committed, bytes: number): Promise<Committed> {
     const done = deferred<Committed>();
     this.#waiting.push({ placed, bytes, done });
@@ -31,7 +31,7 @@ export class Proposals {
     return done.promise;
   }
 
-  /** Everything up to an entry has been applied; `termAt` knows the terms of what was. */
+  /** Settles the proposals up to an applied index. `termAt` returns the terms of applied entries. */
   applied(index: number, termAt: (index: number) => number | undefined): void {
     const behind = this.#waiting.findIndex(({ placed }) => placed.lastIndex > index);
     for (const one of this.#waiting.splice(0, behind === -1 ? this.#waiting.length : behind)) {
@@ -41,7 +41,7 @@ export class Proposals {
     }
   }
 
-  /** Ends the proposals of every leadership but this one; of all, if undefined. */
+  /** Rejects the proposals of all other terms, or all proposals if `term` is undefined. */
   dropOthers(term: number | undefined): void {
     if (this.#waiting.every(({ placed }) => placed.term === term)) return;
     const all = this.#waiting;

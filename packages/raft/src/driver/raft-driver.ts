@@ -1,13 +1,12 @@
 /**
- * Runs a core on a disk, a network and a clock. Inputs change the core at once, in the turn they come
- * in; a little later in the same turn one pass carries out what the core wants done, so that whatever
- * came together is written and sent together. While a group is being written, inputs go on and gather
- * into the next group.
+ * Runs a Raft core against a disk, a network and a clock. Inputs update the core immediately. Later in the same event
+ * loop turn, one pass performs the resulting work, so inputs that arrive together are written and sent together. Inputs
+ * that arrive during a write accumulate in the next group.
  *
- * Owns the order of effects; decides nothing about Raft.
+ * The driver orders effects but makes no Raft decisions.
  * Invariants:
- *   RD1  one group is on its way to the disk at a time; its messages leave when it is there
- *   RD2  after a fault nothing is written, sent, applied or answered with success
+ *   RD1  at most one group is being written at a time, and its messages are sent once it is on disk
+ *   RD2  after a fault, nothing is written, sent, applied or reported as successful
  * Protocol: docs/protocols/raft.md, section 8.
  */
 import { deferred, EventQueue } from '@barnabas/common';
@@ -55,7 +54,7 @@ export interface DriverParts {
   readonly logger: Logger;
 }
 
-/** An observer that has been silent for so many election time-outs is no longer listed. */
+/** An observer that has been silent for this many election timeouts is no longer listed. */
 const OBSERVER_SESSION_TIMEOUTS = 10;
 
 export class RaftDriver implements RaftNode {
@@ -75,7 +74,7 @@ export class RaftDriver implements RaftNode {
   #state: 'running' | 'stopped' | 'failed' = 'running';
   #timer: Timer | undefined;
   #passDue = false;
-  /** The leadership that the state machine knows of. */
+  /** The leadership term last reported to the state machine. */
   #announcedTerm: number | undefined;
   #loggedLeader: string | undefined;
 
@@ -142,7 +141,7 @@ export class RaftDriver implements RaftNode {
     });
   }
 
-  /** Begins, in a later turn: the caller has time to make the node known first. */
+  /** Starts in a later event loop turn, so the caller can register the node first. */
   start(): void {
     this.#timer = this.parts.timers.after(0, () => {
       const { clusterId, self, transport, core } = this.parts;
@@ -162,7 +161,7 @@ export class RaftDriver implements RaftNode {
     const refusal = this.#refusal(commands, bytes, options);
     if (refusal !== undefined) return Promise.reject(refusal);
     const { term, transferringTo } = this.parts.core.status;
-    // The lead is on its way to another: if the other does not take it, this is appended after all.
+    // Hold proposals during a leadership transfer. They are appended if the transfer fails.
     if (transferringTo !== undefined) return this.#held.add(commands, bytes, term);
     return this.#append(commands, bytes);
   }
@@ -261,7 +260,7 @@ export class RaftDriver implements RaftNode {
         `a metadata change of ${largest} bytes is larger than ${config.maxCommandBytes}: split it`,
       );
     }
-    // One that is larger than the whole limit goes when nothing else waits.
+    // A proposal that exceeds the whole limit is accepted if nothing else is waiting.
     const waiting = this.#proposals.bytes + this.#held.bytes;
     if (waiting > 0 && waiting + bytes > config.maxUncommittedBytes) {
       return new BarnabasError(
@@ -298,7 +297,7 @@ export class RaftDriver implements RaftNode {
     }
   }
 
-  /** Another node has announced itself as an observer: a leader sends it the log, and any node names the voters. */
+  /** Handles an observer's announcement: a leader starts replicating to it, and every node responds with the voters. */
   #onAnnounce({ from, fromDirectory, endpoint }: Announce): void {
     const { core, self } = this.parts;
     if (!isPlainText(endpoint) || !isPlainText(fromDirectory)) return;
@@ -316,7 +315,7 @@ export class RaftDriver implements RaftNode {
     });
   }
 
-  /** Wraps whatever changes the core: only while running, with a pass after it, and with faults caught. */
+  /** Wraps an input to the core: runs it only while the node is running, schedules a pass, and catches faults. */
   #input<Args extends unknown[]>(change: (...args: Args) => void): (...args: Args) => void {
     return (...args) => {
       if (this.#state !== 'running') return;
@@ -337,7 +336,7 @@ export class RaftDriver implements RaftNode {
     this.#timer = this.parts.timers.after(this.parts.tickMs, tick);
   }
 
-  /** A pass will come, at the end of this turn. */
+  /** Schedules a pass at the end of this event loop turn. */
   #wake(): void {
     if (this.#passDue) return;
     this.#passDue = true;
@@ -369,8 +368,8 @@ export class RaftDriver implements RaftNode {
       }
     }
     const { applied } = this.#applier;
-    // Not while a snapshot of the leader's is about to take the place of what has been applied: it is the
-    // log's beginning already, and the log knows no more who voted before it.
+    // Take no snapshot while the leader's snapshot is about to replace the applied state. The log already starts at
+    // that snapshot and no longer has the earlier configurations.
     if (this.#maker.due && this.#applier.idle && applied.index >= core.status.snapshot.index) {
       this.#maker.begin(applied, core.configurationAt(applied.index), this.parts.stateMachine.snapshot());
     }
@@ -379,7 +378,7 @@ export class RaftDriver implements RaftNode {
     this.#membership.look();
   }
 
-  /** The transfer for which proposals were held is over, one way or the other. */
+  /** Releases the held proposals once the transfer has succeeded or failed. */
   #releaseHeld(): void {
     if (this.#held.commands === 0) return;
     const { role, term, transferringTo } = this.parts.core.status;
@@ -405,12 +404,12 @@ export class RaftDriver implements RaftNode {
     this.parts.core.advance();
   }
 
-  /** Applies, answers, and tells the state machine who leads. */
+  /** Applies entries, settles proposals and reads, and notifies the state machine of leadership changes. */
   #settle(ready: Ready): void {
     const { core } = this.parts;
     const { role, term, termStartIndex } = core.status;
     const leads = role === 'leader' ? term : undefined;
-    // The loss comes first: what the state machine assumed as leader is gone before it replays.
+    // Report lost leadership first, so the state machine drops its speculative state before it applies entries.
     if (this.#announcedTerm !== undefined && this.#announcedTerm !== leads) this.#announce(undefined);
     if (ready.restore !== undefined) this.#applier.restore(ready.restore);
     this.#applier.apply(ready.committed);

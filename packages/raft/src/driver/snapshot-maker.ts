@@ -1,6 +1,6 @@
 /**
- * Makes snapshots of this node's own state machine, one at a time, when enough log has gathered
- * behind the last one. The log is written on meanwhile.
+ * Takes snapshots of the local state machine, one at a time, once enough log has accumulated since the last one. Log
+ * writes continue meanwhile.
  */
 import { assert } from '@barnabas/common';
 import type { EventQueue } from '@barnabas/common';
@@ -19,7 +19,7 @@ export class SnapshotMaker {
     /** The queue of this node's writes. */
     readonly writeQueue: EventQueue,
     readonly config: RaftConfig,
-    /** The snapshot is in force: the core may forget what lies behind it. */
+    /** Called once the snapshot is in effect, so the core can discard the entries that it covers. */
     readonly onMade: (mark: SnapshotMark) => void,
     readonly onFault: (error: unknown) => void,
   ) {}
@@ -50,7 +50,7 @@ export class SnapshotMaker {
   async #make(mark: SnapshotMark, configuration: Configuration, records: Iterable<Uint8Array>): Promise<void> {
     const writer = this.storage.stage(mark, configuration, this.config.snapshotChunkBytes);
     for (const record of records) {
-      // One record travels in one message; what fits as a command fits as a part of the image.
+      // A record must fit in one message, so it has the same size limit as a command.
       const size = record.length;
       assert(size <= this.config.maxCommandBytes, 'a record of the image is no larger than a command may be', { size });
       await writer.add(record);
@@ -58,7 +58,7 @@ export class SnapshotMaker {
     }
     const pointer = await writer.finish();
     if (this.#stopped) return;
-    // In the same queue as the log's groups, so that two switches of the snapshot cannot cross.
+    // Share the log's write queue, so that two snapshot switches cannot interleave.
     const inForce = await this.writeQueue.push(() => this.storage.adopt(pointer));
     if (!inForce) return;
     this.onMade(mark);

@@ -1,9 +1,8 @@
 /**
- * Takes a leader's snapshot piece by piece onto this node's disk, one snapshot at a time. Pieces that
- * come before their turn wait, as many as a window has. When all of it is there, the core is told, and
- * may decide to start from it.
+ * Receives a leader's snapshot in chunks and writes it to disk, one snapshot at a time. Up to a window of out-of-order
+ * chunks is buffered. When the snapshot is complete, the core is notified and decides whether to restore from it.
  *
- * Invariant: the core hears of a snapshot only when its content is on disk, synced.
+ * Invariant: the core learns of a snapshot only after its content is synced to disk.
  */
 import type { InstallSnapshot, SnapshotMark } from '../core/index.js';
 import type { SnapshotChunk, SnapshotChunkResponse } from '../peer-message.js';
@@ -14,9 +13,9 @@ import type { SnapshotWriter } from '../storage/snapshot-writer.js';
 interface Receiving {
   readonly first: SnapshotChunk;
   readonly writer: SnapshotWriter;
-  /** All before it are written. */
+  /** All chunks before this one are written. */
   nextSequence: number;
-  /** Those that have come and are not written, by number. */
+  /** Chunks received but not yet written, by sequence number. */
   readonly waiting: Map<number, SnapshotChunk>;
   isWriting: boolean;
 }
@@ -32,7 +31,7 @@ export interface SnapshotReceiverPorts {
 
 export class SnapshotReceiver {
   #receiving: Receiving | undefined;
-  /** Received snapshots that are not in force yet, by index. */
+  /** Received snapshots that are not yet in effect, by index. */
   readonly #complete = new Map<number, SnapshotPointer>();
 
   constructor(readonly ports: SnapshotReceiverPorts) {}
@@ -51,25 +50,25 @@ export class SnapshotReceiver {
     else if (!receiving.isWriting) this.#write(receiving).catch(this.ports.onFault);
   }
 
-  /** The content of a snapshot that the core has accepted. Older ones are of no use any more. */
+  /** Returns the content of a snapshot that the core accepted, and forgets older snapshots. */
   take(mark: SnapshotMark): SnapshotPointer | undefined {
     const pointer = this.#complete.get(mark.index);
     for (const index of [...this.#complete.keys()]) if (index <= mark.index) this.#complete.delete(index);
     return pointer;
   }
 
-  /** The core has no need of a snapshot. */
+  /** Removes a snapshot that the core does not need. */
   discard(mark: SnapshotMark): void {
     const pointer = this.#complete.get(mark.index);
     this.#complete.delete(mark.index);
     if (pointer !== undefined) this.ports.storage.remove(pointer).catch(this.ports.onFault);
   }
 
-  /** A snapshot begins with any of the first pieces: they may have come out of order. */
+  /** Starts a transfer. Any chunk of the first window can start one, because chunks may arrive out of order. */
   #begin(chunk: SnapshotChunk): void {
     if (chunk.sequence >= this.ports.windowChunks) return;
     const old = this.#receiving;
-    // A late piece of a transfer that was given up for this one.
+    // Ignore a late chunk of a transfer that the current one superseded.
     if (old !== undefined && isOlder(chunk, old.first)) return;
     if (old !== undefined) this.ports.storage.remove(old.writer).catch(this.ports.onFault);
     const writer = this.ports.storage.stage(chunk.snapshot, chunk.configuration, this.ports.chunkBytes);
@@ -95,8 +94,8 @@ export class SnapshotReceiver {
   #completed(chunk: SnapshotChunk, pointer: SnapshotPointer): void {
     this.#receiving = undefined;
     if (this.#complete.has(pointer.mark.index)) {
-      // A snapshot that comes twice: the core has accepted the first, and waits for the disk to put it in
-      // force. It would have no need of the second, whose removal would be taken for that of the first.
+      // A duplicate snapshot. The core has accepted the first copy and is waiting for it to be persisted. It would
+      // decline the second, and discarding that one would remove the first by mistake.
       this.ports.storage.remove(pointer).catch(this.ports.onFault);
       return;
     }

@@ -1,10 +1,10 @@
 /**
- * Sends this leader's snapshot to followers that need it: piece by piece, a window of them on their
- * way at a time, while the log goes on and is compacted. A piece that got lost is sent again. Gives up
- * when a follower is silent for an election time-out; the core then finds out by an append where the
- * follower's log ends, and starts another transfer if the follower still needs a snapshot.
+ * Sends the leader's snapshot to followers that need it, with a window of chunks in flight, while appends and
+ * compaction continue. Lost chunks are resent. A transfer is abandoned if the follower is silent for an election
+ * timeout. The core then probes the follower's log with an append, and starts another transfer if a snapshot is still
+ * needed.
  *
- * Invariant: at most a window of pieces is held in memory for each follower, and one more read ahead.
+ * Invariant: for each follower, memory holds at most one window of chunks plus one chunk of read-ahead.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import type { InstallSnapshot, NodeId } from '../core/index.js';
@@ -14,18 +14,18 @@ import type { RaftStorage } from '../storage/raft-storage.js';
 interface Sending {
   readonly install: InstallSnapshot;
   readonly pieces: AsyncIterator<readonly Buffer[]>;
-  /** Sent and not answered, in order. */
+  /** Unacknowledged chunks, in order. */
   out: SnapshotChunk[];
-  /** Number of the next piece to be read. */
+  /** The sequence number of the next chunk to read. */
   next: number;
-  /** The follower has all before this one; it may have them from a transfer that was given up. */
+  /** The follower has all chunks before this one, possibly from an abandoned transfer. */
   acknowledged: number;
-  /** One piece ahead, to know which is the last. */
+  /** One chunk of read-ahead, to detect the last chunk. */
   ahead: readonly Buffer[] | undefined;
-  /** The last piece has been sent. */
+  /** Whether the last chunk has been sent. */
   isAllOut: boolean;
   isReading: boolean;
-  /** The piece that was last sent again for a gap in the answers. */
+  /** The last chunk that was resent because of a gap in the acknowledgements. */
   repeated: number;
   silence: Timer | undefined;
   repeat: Timer | undefined;
@@ -43,7 +43,7 @@ export interface SnapshotSenderPorts {
   readonly onFault: (error: unknown) => void;
 }
 
-/** How often within the time after which a follower is given up the oldest piece is sent again. */
+/** The number of times that the oldest chunk is resent within the silence timeout. */
 const REPETITIONS = 4;
 
 export class SnapshotSender {
@@ -55,7 +55,7 @@ export class SnapshotSender {
     this.#end(install.to);
     const stored = this.ports.storage.readSnapshot();
     if (stored.index !== install.snapshot.index) {
-      // A newer one has come into force since the core decided; it will decide again.
+      // A newer snapshot has taken effect since the core's decision. The core will retry.
       this.ports.onEnd(install.to);
       return;
     }
@@ -90,10 +90,10 @@ export class SnapshotSender {
       this.#heard(sending);
       this.#fill(sending).catch(this.ports.onFault);
     } else if (nextSequence === 0 && first > 0) {
-      // The follower has lost the pieces that it had acknowledged: it was restarted, or it receives another snapshot.
+      // The follower lost chunks that it had acknowledged: it restarted, or is receiving another snapshot.
       this.#giveUp(response.from);
     } else if (nextSequence === first && sending.repeated < first) {
-      // The follower has got a later piece and not this one.
+      // The follower received a later chunk but not this one.
       sending.repeated = first;
       this.#repeat(sending);
     }
@@ -129,7 +129,7 @@ export class SnapshotSender {
     return result.done === true ? undefined : result.value;
   }
 
-  /** The follower has got more pieces: its time for silence starts again. */
+  /** Resets the silence timer after the follower has made progress. */
   #heard(sending: Sending): void {
     const { timers, silenceMs } = this.ports;
     sending.silence?.cancel();

@@ -1,7 +1,7 @@
 /**
- * Makes the damaged log of an only voter one that starts again: its entries up to the first that is missing or
- * damaged. An operator has accepted that the rest is gone. With other voters there is no need for it, and it would be
- * wrong: a voter that has lost what it acknowledged must not come back under its name.
+ * Makes a sole voter's corrupt log usable again by truncating it at the first missing or corrupt entry, after an
+ * operator has accepted the loss. With other voters this is unnecessary and unsafe: a voter that lost acknowledged
+ * entries must not rejoin with the same identity.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
@@ -11,16 +11,16 @@ import * as layout from './layout.js';
 import { damaged, readIdentity, sound } from './recovery.js';
 
 export interface AcceptedLoss {
-  /** The last entry that is left; those behind it are gone. */
+  /** The last remaining entry. */
   readonly lastIndex: number;
-  /** Entries that were there, and could not be kept. */
+  /** The number of entries that were present but had to be dropped. */
   readonly dropped: number;
 }
 
 const READ_BYTES = 1 << 20;
 const AFTER_ENTRIES = Buffer.from('f');
 
-/** Rejects with INVALID_REQUEST where the log has other voters, with KAFKA_STORAGE_ERROR where nothing can be made of it. */
+/** Rejects with INVALID_REQUEST if there are other voters, and KAFKA_STORAGE_ERROR if the log is unrecoverable. */
 export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
   const identity = await readIdentity(store);
   if (identity === undefined) throw damaged('it does not say whose it is');
@@ -72,7 +72,7 @@ async function readEntries(
   return { kept, unusable };
 }
 
-/** The term and vote on disk. If they are lost, the term of the log's end is enough: there is no other voter. */
+/** The persisted term and vote. If they are lost, the last entry's term suffices, as there is no other voter. */
 async function hardState(store: KeyValueStore, lastTerm: number) {
   const value = await store.get(layout.HARD_STATE_KEY);
   const known = value === undefined ? 'corrupt' : layout.decodeHardState(value);

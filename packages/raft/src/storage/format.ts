@@ -1,11 +1,10 @@
 /**
- * Formats a node's store: writes the directory id of the disk, the node's cluster, and the configuration
- * that the log begins with. A disk is formatted once. A node whose disk was lost and formatted again is
- * another replica, which remembers none of the promises of the one before.
+ * Formats a node's store by writing its directory id, cluster id and initial configuration. A disk is formatted once. A
+ * node that is formatted again after losing its disk is a new replica, which knows nothing of the old one's votes and
+ * acknowledgements.
  *
- * The first voters of a cluster are formatted with the same list, so that all begin with one configuration
- * without having talked to each other. A node that joins later is formatted without voters, and waits as an
- * observer.
+ * The initial voters of a cluster are formatted with the same list, so they start with the same configuration without
+ * communicating. A node that joins later is formatted without voters and waits as an observer.
  */
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { SeededRandom } from '@barnabas/common';
@@ -23,14 +22,14 @@ export interface FormatOptions {
   readonly nodeId: number;
   /** The first voters of a new cluster; empty for a node that joins one. */
   readonly initialVoters: readonly Voter[];
-  /** Left out: that of the initial voter with this node id, else a random one. */
+  /** Defaults to the directory id of the initial voter with this node id, or else a random one. */
   readonly directoryId?: string;
   readonly random: Random;
 }
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 
-/** A random UUID (version 4) in base64url, 22 characters; never one that a command line takes for an option. */
+/** A random version 4 UUID in base64url (22 characters). Never starts with "-", which would look like an option. */
 export function randomDirectoryId(random: Random): string {
   const bytes = Buffer.from(Array.from({ length: 16 }, () => random.below(256)));
   bytes.writeUInt8((bytes.readUInt8(6) & 0x0f) | 0x40, 6);
@@ -40,15 +39,15 @@ export function randomDirectoryId(random: Random): string {
 }
 
 /**
- * The directory id of an initial voter for which none was given; every node derives the same one. It does not
- * tell a lost disk from its successor: a voter that is formatted again with the initial voters passes for the
- * old voter, without its votes and log. Format it as a node that joins instead.
+ * The default directory id of an initial voter, which every node derives identically. It cannot distinguish a lost disk
+ * from its replacement: a voter that is formatted again with the initial voters appears to be the old voter, but lacks
+ * its votes and log. Format it as a joining node instead.
  */
 export function directoryIdOf(clusterId: string, nodeId: number): string {
   return randomDirectoryId(new SeededRandom(crc32c(Buffer.from(`${clusterId}/${nodeId}`))));
 }
 
-/** Throws KAFKA_STORAGE_ERROR if there is anything in the store, INVALID_CONFIG for voters that cannot be. */
+/** Throws KAFKA_STORAGE_ERROR if the store is not empty, and INVALID_CONFIG if the voters are invalid. */
 export async function formatStore(store: KeyValueStore, options: FormatOptions): Promise<Identity> {
   const { clusterId, nodeId, random } = options;
   const voters = checkedVoters(options);
@@ -86,7 +85,7 @@ function checkedVoters({ clusterId, nodeId, initialVoters }: FormatOptions): Mem
     const isPlain = endpoint !== '' && isPlainText(endpoint) && isPlainText(directoryId);
     if (!isPlain) throw invalid(`an initial voter has a host:port and a directory id in ASCII, not ${endpoint}`);
   }
-  // In one order, so that the lists may be written in any.
+  // Sort, so that the order of the configured list does not matter.
   return voters.sort((a, b) => a.id - b.id);
 }
 

@@ -1,6 +1,6 @@
 /**
- * How a node's state lies in its key-value store, byte for byte. All numbers big-endian; u64 is an
- * unsigned 64-bit integer below 2^53. Every value begins with the CRC32C of the rest of it.
+ * The byte layout of a node's state in its key-value store. All numbers are big-endian, and u64 is an unsigned 64-bit
+ * integer below 2^53. Every value starts with the CRC32C of its remaining bytes.
  *
  *   m                  identity       crc u32, JSON {formatVersion, clusterId, nodeId, directoryId}
  *   h                  hard state     crc u32, term u64, has vote u8, vote u32
@@ -8,10 +8,9 @@
  *   c id u64 seq u32   snapshot chunk crc u32, (length u32, record)*
  *   e index u64        entry          crc u32, length u32, ~length u32, index u64, term u64, kind u8, command
  *
- * An entry carries its own index, so that one under a wrong key is noticed, and its length twice, so
- * that a changed length is not taken for an unfinished write. Configurations, here and in the commands
- * of entries that change them, stand as core/configuration.ts encodes them. Formatting writes the
- * snapshot at index 0, without chunks, with the first configuration.
+ * An entry includes its index, to detect an entry under the wrong key. It includes its length twice, so that a corrupt
+ * length is not mistaken for a torn write. Configurations, both here and in membership change entries, are encoded as
+ * in core/configuration.ts. Formatting writes a snapshot at index 0 with no chunks and the initial configuration.
  *
  * Version 1 had neither directory ids nor configurations.
  */
@@ -20,17 +19,17 @@ import { assert } from '@barnabas/common';
 import { decodeConfiguration, encodeConfiguration, isMembershipChange } from '../core/index.js';
 import type { Configuration, Entry, HardState, SnapshotMark } from '../core/index.js';
 
-/** Why a value cannot be used. `torn`: it ends early, as a write cut off by a crash does. */
+/** The reason that a value is unusable. `torn`: it is truncated, as after a crash during a write. */
 export type Damage = 'torn' | 'corrupt';
 
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: number;
-  /** Made when the store was formatted: another store of this node is another replica. */
+  /** Generated when the store is formatted. Another store of the same node is a different replica. */
   readonly directoryId: string;
 }
 
-/** Where a snapshot's content lies. */
+/** The location of a snapshot's content. */
 export interface SnapshotPointer {
   readonly id: number;
   readonly mark: SnapshotMark;
@@ -72,7 +71,7 @@ export function encodeIdentity({ clusterId, nodeId, directoryId }: Identity): Bu
   return seal(Buffer.concat([Buffer.alloc(CRC_BYTES), json]));
 }
 
-/** Of a format that this version does not know, its version. */
+/** For an unknown format, returns only its version. */
 export function decodeIdentity(value: Buffer): Identity | { readonly formatVersion: number } | Damage {
   if (!isSealed(value)) return 'corrupt';
   const parsed = JSON.parse(value.toString('utf8', CRC_BYTES)) as Identity & { formatVersion: number };

@@ -1,14 +1,13 @@
 /**
- * A node's log, hard state and snapshot in a key-value store. One write at a time: the caller waits
- * for a promise before it asks for the next write; snapshot chunks, which nothing refers to yet, may
- * be written beside.
+ * Stores a node's log, hard state and snapshot in a key-value store. The caller must await each write before it starts
+ * the next. Snapshot chunks that are not yet referenced may be written concurrently.
  *
  * Invariants:
  *   RS1  a group is one atomic, synced write
- *   RS2  a snapshot's content is on disk, synced, before anything refers to it
- *   RS3  at any time the disk holds a snapshot and the entries that follow it, or all entries
- *   RS4  a snapshot that is being read stays until the last reader is done, however many come into force meanwhile
- * Byte layout: layout.ts. What a start makes of it: recovery.ts.
+ *   RS2  a snapshot's content is synced to disk before anything refers to it
+ *   RS3  the disk always holds either a snapshot and the entries after it, or all entries
+ *   RS4  a snapshot is kept until its last reader finishes, even if newer snapshots replace it
+ * See layout.ts for the byte layout and recovery.ts for startup.
  */
 import { assert } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -24,7 +23,7 @@ const READ_BYTES = 1 << 18;
 
 export class RaftStorage {
   #pointer: SnapshotPointer;
-  /** The snapshot before, kept until the next switch for readers that have begun. */
+  /** The previous snapshot, kept until the next switch for readers that have already started. */
   #previous: SnapshotPointer | undefined;
   /** The last entry on disk. */
   #lastIndex: number;
@@ -50,9 +49,9 @@ export class RaftStorage {
     expected: Pick<Identity, 'clusterId' | 'nodeId'>,
     logger: Logger,
   ): Promise<{ readonly storage: RaftStorage; readonly recovered: RecoveredState }> {
-    // What the process before wrote may not be on disk, if its sync failed. From here on this node answers
-    // for all that it reads, its vote first. And it comes before anything is removed: a snapshot may be in
-    // force that a crash can still take back, and the entries that it has replaced would be gone already.
+    // The previous process's writes may not be durable if its sync failed, yet this node will rely on all that it
+    // reads, above all its vote. The sync must also precede any removal: otherwise a crash could roll back the current
+    // snapshot after the entries that it replaced are gone.
     await store.sync();
     const { hardState, pointer, entries, nextSnapshotId, identity } = await recover(store, expected, logger);
     const lastIndex = entries.at(-1)?.index ?? pointer.mark.index;
@@ -61,7 +60,7 @@ export class RaftStorage {
     return { storage, recovered: { hardState, snapshot, configuration, entries } };
   }
 
-  /** The snapshot in force; index 0 if there is none. */
+  /** The current snapshot, with index 0 if there is none. */
   get snapshot(): SnapshotMark {
     return this.#pointer.mark;
   }
@@ -71,7 +70,7 @@ export class RaftStorage {
     return new SnapshotWriter(this.store, this.#nextSnapshotId++, mark, configuration, chunkBytes);
   }
 
-  /** Puts a group on disk. `received` is the content of its snapshot, if it has one. */
+  /** Persists a group. `received` is the content of its snapshot, if it has one. */
   async persist(group: PersistGroup, received: SnapshotPointer | undefined): Promise<void> {
     const operations: StoreOperation[] = [];
     let lastIndex = this.#lastIndex;
@@ -80,7 +79,7 @@ export class RaftStorage {
       const isIt = received?.mark.index === index && received.mark.term === term;
       assert(isIt, 'the content of a snapshot in a group is on disk', { index, term });
       operations.push(putPointer(received));
-      // Entries of the old log behind the snapshot must not become the new log's.
+      // Remove the old log's entries after the snapshot, so they do not become part of the new log.
       for (let index = received.mark.index + 1; index <= lastIndex; index++) operations.push(removeEntry(index));
       lastIndex = received.mark.index;
     }
@@ -102,7 +101,7 @@ export class RaftStorage {
     if (received !== undefined && group.snapshot !== undefined) await this.#switchTo(received);
   }
 
-  /** Puts a snapshot of this node's own in force. False if one at least as new has come meanwhile. */
+  /** Makes a local snapshot the current one. Returns false if one at least as new has arrived meanwhile. */
   async adopt(made: SnapshotPointer): Promise<boolean> {
     if (made.mark.index <= this.#pointer.mark.index) {
       await this.remove(made);
@@ -113,19 +112,19 @@ export class RaftStorage {
     return true;
   }
 
-  /** The content of the snapshot in force; stays readable when the next comes into force. */
+  /** The content of the current snapshot. It remains readable after the next one takes effect. */
   readSnapshot(): StoredSnapshot {
     return { ...this.#pointer.mark, records: this.#records(this.#pointer) };
   }
 
-  /** Removes the entries that the snapshot in force contains. May run beside other writes, which touch none of them. */
+  /** Removes the entries that the current snapshot covers. Safe during other writes, which never touch them. */
   async removeCompacted(): Promise<void> {
     const range = { gte: layout.entryKey(0), lt: layout.entryKey(this.#pointer.mark.index + 1) };
     await this.store.clear(range);
     await this.store.compactRange(range);
   }
 
-  /** Removes the content of a snapshot that is not in force. */
+  /** Removes the content of a snapshot other than the current one. */
   async remove({ id }: { readonly id: number }): Promise<void> {
     if (this.#readers.has(id)) this.#doomed.add(id);
     else await this.store.clear({ gte: layout.chunkKey(id, 0), lt: layout.chunkKey(id + 1, 0) });

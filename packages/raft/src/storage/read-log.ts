@@ -1,6 +1,6 @@
 /**
- * Reads a node's log as it lies on disk, for people who look at a node that is stopped. Changes nothing and refuses
- * nothing: what is damaged is named, and what follows is read on. Whether an entry was committed, the disk does not say.
+ * Reads a stopped node's log from disk for inspection. Modifies nothing, and reports corruption and continues instead
+ * of failing. The disk does not record whether an entry was committed.
  */
 import type { KeyValueStore } from '@barnabas/store';
 import { decodeConfiguration, isMembershipChange } from '../core/index.js';
@@ -9,15 +9,15 @@ import * as layout from './layout.js';
 import type { SnapshotPointer } from './layout.js';
 
 export type StoredPart =
-  /** First of all; its content follows. Index 0 of a log that has none yet. */
+  /** Always first, followed by the snapshot's content. The index is 0 if the log has no snapshot yet. */
   | { readonly kind: 'snapshot'; readonly mark: SnapshotMark; readonly configuration: Configuration }
-  /** Of the snapshot's content, in its order. */
+  /** Part of the snapshot's content, in order. */
   | { readonly kind: 'pieces'; readonly pieces: readonly Buffer[] }
-  /** `configuration`: of an entry that changes who takes part. */
+  /** `configuration` is set for a membership change. */
   | { readonly kind: 'entry'; readonly entry: Entry; readonly configuration: Configuration | undefined }
-  /** The last entry, whose write was never finished: a start cuts it off. */
+  /** A torn last entry, which is truncated at startup. */
   | { readonly kind: 'unfinished'; readonly index: number }
-  /** `index`: of the entry; undefined for the snapshot. */
+  /** `index` is the corrupt entry's index, or undefined for the snapshot. */
   | { readonly kind: 'damage'; readonly index: number | undefined; readonly why: string };
 
 const READ_BYTES = 1 << 20;

@@ -1,13 +1,13 @@
 /**
- * Reads a node's state from its store after a start, and decides what damage means:
+ * Recovers a node's state from its store at startup, and handles inconsistencies as follows:
  *
- *   a new store                          refused: it is formatted first (format.ts)
- *   another cluster's or node's store, another format's    refused
- *   entries and chunks that a snapshot has replaced, chunks of one never finished
- *                                        removed: a crash came between the switch and the clean-up
- *   a last entry that ends early         cut: its write was never finished, so never acknowledged
- *   anything else that does not fit      refused. Dropping an entry that was acknowledged could let a
- *                                        majority forget it; the operator must replace the node's disk.
+ *   a new store                          rejected: it must be formatted first (format.ts)
+ *   a store of another cluster, node or format version    rejected
+ *   entries and chunks superseded by a snapshot, and chunks of an unfinished snapshot
+ *                                        removed: a crash occurred between the switch and the cleanup
+ *   a torn last entry                    truncated: its write never finished, so it was never acknowledged
+ *   any other inconsistency              rejected. Dropping an acknowledged entry could let a majority
+ *                                        forget it, so the operator must replace the node's disk.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Logger } from '@barnabas/common';
@@ -30,7 +30,7 @@ const READ_BYTES = 1 << 20;
 const AFTER_CHUNKS = Buffer.from('d');
 const AFTER_ENTRIES = Buffer.from('f');
 
-/** Whose store this is; undefined for one that is not formatted. */
+/** Reads the store's identity. Returns undefined if the store is not formatted. */
 export async function readIdentity(store: KeyValueStore): Promise<Identity | undefined> {
   const value = await store.get(layout.IDENTITY_KEY);
   if (value === undefined) return undefined;
@@ -132,7 +132,7 @@ async function readValue<T extends object>(
   return value === undefined ? undefined : sound(decode(value), what);
 }
 
-/** The value, unless it is damaged. */
+/** Returns the value, or throws if it is corrupt. */
 export function sound<T extends object>(value: T | Damage, what: string): T {
   if (typeof value === 'string') throw damaged(`${what} fails its checksum`);
   return value;

@@ -1,6 +1,6 @@
 /**
- * Writes a snapshot's content, piece by piece, under an id that nothing refers to yet. A writer that
- * is abandoned leaves pieces behind, which the next start removes.
+ * Writes a snapshot's content in chunks, under an id that is not yet referenced. Chunks left by an abandoned writer are
+ * removed at the next startup.
  */
 import type { KeyValueStore } from '@barnabas/store';
 import type { Configuration, SnapshotMark } from '../core/index.js';
@@ -21,14 +21,14 @@ export class SnapshotWriter {
     readonly chunkBytes: number,
   ) {}
 
-  /** Adds a record. When it returns a promise, the caller waits for it before it goes on. */
+  /** Adds a record. If this returns a promise, the caller must await it before continuing. */
   add(record: Uint8Array): Promise<void> | undefined {
     this.#gathered.push(record);
     this.#gatheredBytes += record.length;
     return this.#gatheredBytes >= this.chunkBytes ? this.#write() : undefined;
   }
 
-  /** Puts everything on disk. The snapshot may be referred to from now on. */
+  /** Flushes and syncs the content, after which the snapshot can be referenced. */
   async finish(): Promise<SnapshotPointer> {
     if (this.#gathered.length > 0) await this.#write();
     await this.store.sync();

@@ -6,7 +6,7 @@ export class Journal implements StateMachine {
   commands: string[] = [];
   lastIndex = 0;
   restores = 0;
-  /** The leadership as announced; undefined while there is none. */
+  /** The last reported leadership term, or undefined if this node is not the leader. */
   leads: number | undefined;
   readonly leadership: (number | undefined)[] = [];
   /** When set, apply throws. */

@@ -1,4 +1,4 @@
-/** A network between nodes of one process, in virtual time: each message takes a while, some are lost. */
+/** An in-process network in virtual time that delays messages and can drop them. */
 import type { Random, Timers } from '@barnabas/common';
 import type { PeerMessage } from '../peer-message.js';
 import type { RaftTransport } from '../transport/types.js';
@@ -8,7 +8,7 @@ export class MemoryNetwork {
   /** Node ids by address. */
   readonly #addresses = new Map<string, number>();
   readonly #cut = new Set<number>();
-  /** One message in so many is lost; 0 for none. */
+  /** Drops one in this many messages; 0 drops none. */
   lossOneIn = 0;
   /** Messages handed over so far, by type. */
   readonly delivered = new Map<PeerMessage['type'], number>();
@@ -26,7 +26,7 @@ export class MemoryNetwork {
     this.#cut.clear();
   }
 
-  /** The way out of and into a node that is reached at `endpoint`. */
+  /** Creates the transport of the node at `endpoint`. */
   transport(id: number, endpoint: string): RaftTransport {
     this.#addresses.set(endpoint, id);
     let receive: ((message: PeerMessage) => void) | undefined;

@@ -1,4 +1,4 @@
-/** Whole nodes on memory stores, a memory network and virtual time. */
+/** Runs complete nodes on memory stores, a memory network and virtual time. */
 import { present, SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Timer, Timers } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
@@ -16,7 +16,7 @@ export interface QuorumNode {
   readonly timers: FreezingTimers;
 }
 
-/** Timers of a process that can be made to stand still: what falls due meanwhile fires when it goes on. */
+/** Timers that can be paused. Timers that expire during the pause fire on resuming. */
 class FreezingTimers implements Timers {
   #frozen: (() => void)[] | undefined;
 
@@ -39,7 +39,7 @@ class FreezingTimers implements Timers {
   }
 }
 
-/** Lets everything happen that needs no time. */
+/** Lets all pending work run without advancing time. */
 export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 export class TestQuorum {
@@ -68,14 +68,14 @@ export class TestQuorum {
     return Array.from({ length: this.size }, (_, at) => at + 1);
   }
 
-  /** A voter from the beginning, or a node that has been started before. */
+  /** Starts an initial voter, or restarts a node. */
   start(id: number): Promise<QuorumNode> {
     return this.#start(id, {
       initialVoters: this.ids.map((voter) => ({ id: voter, endpoint: `host-${voter}:7800` })),
     });
   }
 
-  /** A node without a vote, that knows the addresses of others. */
+  /** Starts a non-voter with the given nodes as bootstrap servers. */
   join(id: number, knows: readonly number[]): Promise<QuorumNode> {
     return this.#start(id, { bootstrapServers: knows.map((other) => `host-${other}:7800`) });
   }
@@ -103,12 +103,12 @@ export class TestQuorum {
     return started;
   }
 
-  /** Time passes for the node, and none of its timers fires. Returns what lets it go on. */
+  /** Pauses a node's timers while time advances. Returns a function that resumes them. */
   freeze(id: number): () => void {
     return this.get(id).timers.freeze();
   }
 
-  /** The machine of a node dies. */
+  /** Simulates a crash of the node's machine. */
   async crash(id: number, options: { readonly loseAll?: boolean } = {}): Promise<void> {
     const { node, store } = this.get(id);
     this.nodes.delete(id);
@@ -124,7 +124,7 @@ export class TestQuorum {
     return [...this.nodes.values()].find(({ journal }) => journal.leads !== undefined);
   }
 
-  /** Time passes. */
+  /** Advances time. */
   async run(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 5) {
       this.time.advance(5);
@@ -132,7 +132,7 @@ export class TestQuorum {
     }
   }
 
-  /** Time passes until something is so. */
+  /** Advances time until a condition holds. */
   async until<T>(what: string, read: () => T | undefined | false, limitMs = 30_000): Promise<T> {
     for (let passed = 0; passed < limitMs; passed += 5) {
       const value = read();
@@ -143,7 +143,7 @@ export class TestQuorum {
     throw new Error(`not within ${limitMs} ms: ${what}`);
   }
 
-  /** Time passes until a promise is settled. */
+  /** Advances time until a promise settles. */
   async settled<T>(promise: Promise<T>): Promise<T> {
     let over = false;
     const watched = promise.finally(() => {

@@ -1,8 +1,8 @@
 /**
- * Connects nodes over @barnabas/rpc by bidirectional streams. A stream that ends is opened again after
- * growing pauses. It carries messages only after both sides have said which node they are, which disk they
- * have, and to which cluster they belong. The driver says which nodes to call. Calls of all nodes of this
- * cluster are accepted: the Raft core decides by its configuration which of their messages count.
+ * Connects nodes with bidirectional @barnabas/rpc streams. A closed stream is reopened with backoff. A stream carries
+ * messages only after both sides have exchanged their node id, directory id and cluster id. The driver chooses which
+ * nodes to dial. Streams from any node of this cluster are accepted, and the Raft core uses its configuration to decide
+ * which messages count.
  */
 import { growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Random, Timer, Timers } from '@barnabas/common';
@@ -39,13 +39,13 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
 type Incoming = MessageStream<internal.ConnectRequest, internal.ConnectResponse>;
 type Outgoing = MessageStream<internal.ConnectResponse, internal.ConnectRequest>;
 
-/** The calls to one address, one after another. */
+/** The state of the successive connection attempts to one address. */
 interface Dial {
   target: DialTarget;
   /** The link to the node at this address; undefined until that node has answered with its hello. */
   link: Link | undefined;
   redial: Timer | undefined;
-  /** The last complaint, so that a lasting one is logged once. */
+  /** The last warning, so that a persistent problem is logged only once. */
   complaint: string | undefined;
 }
 
@@ -53,7 +53,7 @@ class GrpcTransport implements RaftTransport {
   readonly service: ServiceRegistration;
   /** By node id and directory id. */
   readonly #links = new Map<string, Link>();
-  /** By address; only those that are asked for. */
+  /** The current dial targets, by address. */
   readonly #dials = new Map<string, Dial>();
   #self: TransportSelf | undefined;
   #receive: ((message: PeerMessage) => void) | undefined;
@@ -137,7 +137,7 @@ class GrpcTransport implements RaftTransport {
 
   #redial(dial: Dial, failures: number): void {
     if (this.#stopped || this.#dials.get(dial.target.endpoint) !== dial) return;
-    // Random, so that the nodes of a cluster that came back together do not knock together.
+    // Add jitter, so that nodes that restarted together do not reconnect in lockstep.
     const delayMs = Math.ceil(growingPauseMs(PAUSE, failures) * (0.5 + this.options.random.float() / 2));
     dial.redial = this.options.timers.after(delayMs, () => this.#dial(dial, failures));
   }
@@ -185,7 +185,7 @@ class GrpcTransport implements RaftTransport {
     return { clusterId, from, fromDirectory, to };
   }
 
-  /** Why a stream cannot be used. `expected`: who should be at the other end. */
+  /** Returns the reason that a stream is unusable, if any. `expected` is the expected peer's node id. */
   #mismatch(hello: internal.RaftHello, expected?: number): BarnabasError | undefined {
     const self = this.#self;
     if (this.#stopped || self === undefined || this.#receive === undefined) {

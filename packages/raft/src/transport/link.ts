@@ -1,10 +1,9 @@
 /**
- * The streams between this node and one other node, under one directory id. Either node may have opened
- * them. There is one as a rule; there may be more while the two differ about which of them is to open it, or
- * while one is reached under two addresses. Messages are sent on the newest stream and received on all.
- * grpc-transport.ts opens the streams.
+ * The streams between this node and one peer replica (node id and directory id). Either side may have opened them.
+ * There is normally one, but there can be more while the nodes disagree on which should dial, or while one is reachable
+ * at two addresses. Messages are sent on the newest stream and received on all. grpc-transport.ts opens the streams.
  *
- * Invariant: nothing is given to the stream before both have said hello, nor to one that is over.
+ * Invariant: nothing is written to a stream before the hello exchange or after the stream has closed.
  */
 import type { Clock } from '@barnabas/common';
 import type { internal } from '@barnabas/protocol';
@@ -19,19 +18,19 @@ export interface LinkStream {
   readonly bufferedBytes: number;
 }
 
-/** Beyond this, messages are dropped: the peer does not read, and Raft repeats what matters. */
+/** Above this limit messages are dropped: the peer is not reading, and Raft retries as needed. */
 const MAX_BUFFERED_BYTES = 8 << 20;
 
-/** A stream on which this node has spoken for so long without an answer is taken for dead. */
+/** A stream is considered dead if this node has been sending for this long without a response. */
 const MAX_SILENCE_MS = 5_000;
 
 /** A peer that opens more streams than this loses the oldest. */
 const MAX_STREAMS = 4;
 
 export class Link {
-  /** The newest last. */
+  /** Ordered from oldest to newest. */
   readonly #streams: LinkStream[] = [];
-  /** When this node first spoke on the newest stream after it last heard something. */
+  /** The time of the first send on the newest stream since the last message was received. */
   #unansweredSince: number | undefined;
 
   constructor(
@@ -41,19 +40,19 @@ export class Link {
     readonly receive: (message: PeerMessage) => void,
   ) {}
 
-  /** Nothing is between the two. */
+  /** Whether the link has no streams. */
   get isEmpty(): boolean {
     return this.#streams.length === 0;
   }
 
-  /** Takes a new stream into use. */
+  /** Starts using a new stream. */
   attach(stream: LinkStream): void {
     this.#streams.push(stream);
     this.#unansweredSince = undefined;
     if (this.#streams.length > MAX_STREAMS) this.#streams.shift()?.cancel();
   }
 
-  /** The stream is over. */
+  /** Removes a closed stream. */
   detach(stream: LinkStream): void {
     const at = this.#streams.indexOf(stream);
     if (at === -1) return;
@@ -67,7 +66,7 @@ export class Link {
     const now = this.clock.monotonic();
     this.#unansweredSince ??= now;
     if (now - this.#unansweredSince > MAX_SILENCE_MS) {
-      // A peer whose machine died says nothing more, and the connection may take minutes to notice.
+      // If the peer's machine has died, the connection can take minutes to detect it.
       this.detach(stream);
       stream.cancel();
       return;

@@ -1,14 +1,13 @@
 /**
- * The way to the other nodes, as the driver sees it: datagrams.
+ * The driver's datagram-style transport to the other nodes.
  *
- * Promises: a message arrives whole, at most once, or not at all; never from a node of another
- * cluster, and never at a node with another disk than the one in `toDirectory`. Nothing is promised
- * about order or delivery. `send` never throws and never blocks; what cannot be sent is dropped, since
- * Raft repeats what matters.
+ * Guarantees: a message arrives intact and at most once. It never comes from another cluster, and never reaches a node
+ * whose disk differs from `toDirectory`. Neither order nor delivery is guaranteed. `send` never throws or blocks: it
+ * drops messages that it cannot send, because Raft retries as needed.
  */
 import type { PeerMessage } from '../peer-message.js';
 
-/** Who speaks through a transport. */
+/** The identity of the local node. */
 export interface TransportSelf {
   readonly clusterId: string;
   readonly nodeId: number;
@@ -27,13 +26,13 @@ export interface RaftTransport {
   /** Called once, before anything else. Messages are handed to `receive` from then on. */
   start(self: TransportSelf, receive: (message: PeerMessage) => void): void;
   /**
-   * Connections to keep from this side: replaces what was asked for before. Those that others keep with
-   * this node need not be asked for; what is open and no longer asked for stays until it ends.
+   * Sets the addresses that this node dials, replacing the previous list. Peers that dial this node need not be listed.
+   * An open connection that is no longer listed stays open until it closes.
    */
   connect(targets: readonly DialTarget[]): void;
   /**
-   * Sends to the node that the message names, or to the address `toEndpoint`. Callers do not change its byte fields
-   * afterwards.
+   * Sends to the node that the message names, or to the address `toEndpoint`. The caller must not modify the message's
+   * byte fields afterwards.
    */
   send(message: PeerMessage): void;
   /** Ends all streams; nothing is received after it has been called. */

@@ -1,6 +1,6 @@
 /**
- * Messages between nodes as they stand in proto/barnabas/internal/v1/raft_service.proto. Sender and receiver
- * are not in the message: they are the ends of the stream, so that no node can send in the name of another.
+ * Converts peer messages to and from proto/barnabas/internal/v1/raft_service.proto. The sender and recipient are
+ * implied by the stream rather than encoded, so that no node can impersonate another.
  */
 import { internal } from '@barnabas/protocol';
 import { decodeConfiguration, encodeConfiguration, isMembershipChange } from '../core/index.js';
@@ -19,7 +19,7 @@ const KINDS: Readonly<Record<EntryKind, internal.RaftEntryKind>> = {
 };
 const KINDS_BY_NUMBER = new Map(Object.entries(KINDS).map(([kind, number]) => [number, kind as EntryKind]));
 
-/** An installSnapshot never travels as such: the receiver makes it of the last piece. */
+/** Encodes a message. An installSnapshot is never sent: the receiver rebuilds it from the last chunk. */
 export function toProto(message: CarriedMessage): internal.RaftMessage {
   return { term: message.term, body: bodyOf(message) };
 }
@@ -73,7 +73,7 @@ function bodyOf(message: CarriedMessage): Body {
   }
 }
 
-/** Undefined for a message that this version does not know. Nothing in the result is a view of what was received. */
+/** Decodes a message, or returns undefined for an unknown kind. The result shares no memory with the input. */
 export function fromProto(received: internal.RaftMessage, from: ReplicaId, to: ReplicaId): PeerMessage | undefined {
   const { term, body } = received;
   const sender = { from: from.id, fromDirectory: from.directoryId };
@@ -94,7 +94,7 @@ export function fromProto(received: internal.RaftMessage, from: ReplicaId, to: R
       const entries: Entry[] = [];
       for (const entry of body.append.entries) {
         const known = entryFromProto(entry, prevIndex + 1 + entries.length);
-        // One of a later version: none behind it can be taken either.
+        // The entry is from a newer version, so the entries after it cannot be accepted either.
         if (known === undefined) return undefined;
         entries.push(known);
       }

@@ -1,17 +1,17 @@
 /**
- * Checks what must hold in any quorum at any moment, whatever is lost, late or crashed. The checker sees all
- * nodes and their disks; each check throws an InvariantError that names the rule.
+ * Checks Raft's safety properties, which must hold despite any loss, delay or crash. The checker sees all nodes and
+ * their disks. Each check throws an InvariantError that names the violated rule.
  *
- *   election safety        a term has one leader; a node gives one vote in a term, crashes included
- *   leader completeness    a node that becomes leader holds every committed entry
- *   commit by own term     a leader's commit index only moves to an entry of its own term
- *   durability             what a leader commits is on the disks of a majority of the voters at that
- *                          moment, by the configuration that it commits by
- *   one at a time          a configuration differs from the one before by one member at most
- *   only voters stand      a node asks for votes only if it votes in its last configuration, or in the one before
- *   log matching           an entry, named by index and term, has one content and one predecessor
+ *   election safety        a term has one leader; a node votes once per term, even across crashes
+ *   leader completeness    a new leader has every committed entry
+ *   commit by own term     a leader's commit index advances only to an entry of its own term
+ *   durability             when a leader commits an entry, it is on the disks of a majority of the voters
+ *                          in the configuration used to commit it
+ *   one at a time          consecutive configurations differ by at most one member
+ *   only voters stand      a node requests votes only if it is a voter in its latest or previous configuration
+ *   log matching           index and term determine an entry's content and its predecessor
  *   state-machine safety   all nodes apply the same entries in the same order
- *   linearizable reads     a barrier is proven at no less than what was committed when it was asked for
+ *   linearizable reads     a barrier's index is at least the commit index at the time of the request
  */
 import { assert, present } from '@barnabas/common';
 import { decodeConfiguration, isMembershipChange, isSame, majorityOf } from '../index.js';
@@ -45,7 +45,7 @@ export class Checker {
     this.#led.delete(node.id);
   }
 
-  /** A disk is gone for good; what it had acknowledged may still be counted. */
+  /** Records the permanent loss of a disk. Its earlier acknowledgements may still be counted. */
   lost(node: TestNode): void {
     const { member } = node;
     this.#lostDisks.set(member.directoryId, node.replaceDisk());
@@ -56,7 +56,7 @@ export class Checker {
     this.#reads.set(readId, this.committedIndex);
   }
 
-  /** Messages that leave a node. */
+  /** Checks a node's outgoing messages. */
   sent(node: TestNode, messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.type === 'voteResponse' && message.granted) this.#voted(message, message.to);
@@ -80,7 +80,7 @@ export class Checker {
     this.#checkApplied(node);
   }
 
-  /** After every event. */
+  /** Called after every event. */
   check(node: TestNode): void {
     if (!node.running) return;
     const { role, term } = node.core.status;
@@ -88,7 +88,7 @@ export class Checker {
       this.#leads(node, term);
       this.#led.set(node.id, term);
     }
-    // Also one that has just committed its own removal, and leads no more.
+    // This includes a leader that has just committed its own removal and stepped down.
     this.#checkCommit(node, this.#led.get(node.id) === term);
   }
 
@@ -175,7 +175,7 @@ export class Checker {
     const before = node.core.configurationAt(entry.index - 1);
     const names = ({ voters }: Configuration): string[] => voters.map(({ directoryId }) => directoryId);
     const [old, now] = [names(before), names(after)];
-    // A node that follows from the beginning does not know the first voters of all.
+    // A node that replicates the log from the start does not know the initial voters.
     if (old.length === 0) return;
     const difference = [...old.filter((name) => !now.includes(name)), ...now.filter((name) => !old.includes(name))];
     assert(difference.length <= 1, 'the voters change one at a time', {
@@ -186,7 +186,7 @@ export class Checker {
   }
 
   #checkApplied(node: TestNode): void {
-    // The newest, and whatever no other node has applied yet.
+    // Check the newest entries, and any that no other node has applied yet.
     const from = Math.min(Math.max(0, node.applied.length - 50), this.#applied.length);
     for (let at = from; at < node.applied.length; at++) {
       const entry = present(node.applied[at], 'entry');

@@ -1,11 +1,11 @@
-/** Entries, messages and Readies in words, for transcripts and failing tests. */
+/** Formats entries, messages and Ready values for transcripts and test failures. */
 import { decodeConfiguration } from '../index.js';
 import type { Configuration, Entry, Member, Message, PersistGroup, Ready, SnapshotMark } from '../index.js';
 import { textOf } from './test-node.js';
 
 const mark = ({ index, term }: SnapshotMark): string => `${index}/${term}`;
 
-/** index/term "command", or what kind of entry it is, with the configuration that it leads to */
+/** Formats index/term, then the command, or the entry's kind and the resulting configuration. */
 export function describeEntry(entry: Entry): string {
   return `${mark(entry)} ${describeContent(entry)}`;
 }
@@ -16,7 +16,7 @@ function describeContent({ kind, command }: Entry): string {
   return configuration === undefined ? kind : `${kind} ${describeConfiguration(configuration)}`;
 }
 
-/** {voters | learners}; a member with a disk that is not its first as 2.2 */
+/** Formats {voters | learners}. A member with a replacement disk appears as, for example, 2.2. */
 export function describeConfiguration({ voters, learners }: Configuration): string {
   const names = (members: readonly Member[]): string =>
     members

@@ -1,13 +1,11 @@
 /**
- * A quorum under random faults, drawn from one seed: messages lost, doubled, late and out of order,
- * nodes cut off, crashes that lose what was not stored, disks that are gone for good, snapshots, slow
- * disks; and meanwhile members come and go, the lead is handed over, and clients read. After
- * every event the checker looks at everything; at the end all is healed, and the quorum must commit
- * again in bounded time, and all its members catch up.
+ * Runs a quorum under random faults derived from one seed: lost, duplicated, delayed and reordered messages, network
+ * partitions, crashes that lose unsynced data, permanently lost disks, snapshots and slow disks. Meanwhile members join
+ * and leave, leadership is transferred, and clients read. The checker runs after every event. At the end all faults are
+ * healed: the quorum must commit again in bounded time, and all members must catch up.
  *
- * Time: a node's tick takes a while, which differs from node to node by a fifth at most;
- * any node may stand still for as long as it likes. Disks are only taken from so many as leave a majority
- * of the voters of every configuration that a node may know of.
+ * Tick durations differ between nodes by at most a fifth, and any node may pause for any length of time. A disk is lost
+ * only if a majority of voters remains in every configuration that any node may know.
  */
 import { assert, InvariantError, present, SeededRandom } from '@barnabas/common';
 import { changed, isSame, majorityOf, NO_MEMBERS } from '../index.js';
@@ -19,10 +17,10 @@ import type { Packet } from './test-node.js';
 
 export interface RandomRunOptions {
   readonly seed: number;
-  /** Voters at the beginning; a few others may join. */
+  /** The number of initial voters. A few more nodes may join. */
   readonly nodes: number;
   readonly events: number;
-  /** Replaces nodes by faulty ones, to see the checker find them. */
+  /** Creates faulty nodes, to verify that the checker catches them. */
   readonly makeNode?: (options: CoreOptions, configuration: Configuration) => TestNode;
 }
 
@@ -31,20 +29,20 @@ export interface RandomRunResult {
   readonly elections: number;
   readonly restores: number;
   readonly reads: number;
-  /** Changes of the membership that a leader has begun. */
+  /** Membership changes that a leader started. */
   readonly changes: number;
-  /** Leaders that were elected because another one asked for it. */
+  /** Leaders elected through a leadership transfer. */
   readonly transfers: number;
   readonly lostDisks: number;
 }
 
 const ELECTION_TICKS = 8;
-/** Nodes that do not vote at the beginning. */
+/** The number of nodes that start as non-voters. */
 const JOINERS = 2;
-/** The shortest that a tick may take, in time of which a tick should take 1. */
+/** The minimum duration of a tick, relative to a nominal duration of 1. */
 const SHORTEST_TICK = 0.8;
 const HEALING_ROUNDS = 400;
-/** How much of a run's end a failure shows. */
+/** The number of final events that a failure report shows. */
 const TRACED_EVENTS = 60;
 
 export function randomRun(options: RandomRunOptions): RandomRunResult {
@@ -62,7 +60,7 @@ type EventKind =
   | ('deliver' | 'tick' | 'store' | 'propose' | 'read' | 'compact' | 'crash' | 'start' | 'cutOff' | 'join')
   | ('announce' | 'change' | 'transfer' | 'loseDisk');
 
-/** How often each kind of event is drawn, itself drawn for each seed: in some runs much crashes, in some the disk is slow. */
+/** Picks the frequency of each event kind per seed, so some runs have many crashes and others a slow disk. */
 function weather(random: SeededRandom): EventKind[] {
   const upTo = (most: number): number => 1 + random.below(most);
   const counts: Readonly<Record<EventKind, number>> = {
@@ -85,17 +83,17 @@ function weather(random: SeededRandom): EventKind[] {
 }
 
 class RandomRun {
-  /** The last events. Their texts are made only for the report of a failure. */
+  /** The most recent events, formatted only when a failure is reported. */
   readonly trace: (() => readonly string[])[] = [];
   readonly #random: SeededRandom;
   readonly #nodes: TestNode[];
   readonly #checker: Checker;
   readonly #cut = new Set<NodeId>();
-  /** Nodes whose time stands still. */
+  /** Nodes whose clock is paused. */
   readonly #frozen = new Set<NodeId>();
-  /** Copies of messages that take a very long way. */
+  /** Copies of messages to deliver after a long delay. */
   #late: Packet[] = [];
-  /** What may happen next, each kind as often as it is to be drawn. */
+  /** The event kinds to pick from, each repeated according to its weight. */
   readonly #kinds: readonly EventKind[];
   readonly #lossOneIn: number;
   #network: Packet[] = [];
@@ -153,7 +151,7 @@ class RandomRun {
 
   #event(): void {
     const kind = this.#kinds[this.#random.below(this.#kinds.length)];
-    // While messages only wait for disks, the disks get on; while nothing waits, time passes.
+    // If messages are waiting only for disks, complete a write. If nothing is waiting, advance time.
     const storing = kind === 'deliver' ? this.#nodes.find(({ group }) => group !== undefined) : undefined;
     const node = storing ?? present(this.#nodes[this.#random.below(this.#nodes.length)], 'node');
     if (kind === 'deliver' && this.#network.length > 0) this.#deliverOne();
@@ -175,7 +173,7 @@ class RandomRun {
     this.#checker.check(node);
   }
 
-  /** Time passes for all, and a tick for one of them if it is due there. */
+  /** Advances the global time, and ticks one node if its tick is due. */
   #tick(node: TestNode): void {
     this.#now += 1 / this.#nodes.length;
     if (this.#frozen.has(node.id)) return;
@@ -202,7 +200,7 @@ class RandomRun {
     if (role !== 'leader') return;
     const pick = <T>(list: readonly T[]): T | undefined => list[this.#random.below(Math.max(1, list.length))];
     const [observer, learner] = [pick(node.core.observers), pick(configuration.learners)];
-    // A member whose disk is lost is removed first: its successor may join only then.
+    // Remove a member that lost its disk first, because its replacement cannot join until then.
     const members = [...configuration.voters, ...configuration.learners];
     const dead = members.find((member) => !this.#isThere(member));
     const leaving = dead ?? pick(members);
@@ -227,7 +225,7 @@ class RandomRun {
     return this.#nodes.some((node) => isSame(node.member, member));
   }
 
-  /** A majority of its voters still have their disks. */
+  /** Whether a majority of the configuration's voters still have their disks. */
   #canDecide({ voters }: Configuration): boolean {
     return voters.filter((voter) => this.#isThere(voter)).length >= majorityOf(voters.length);
   }
@@ -334,7 +332,7 @@ class RandomRun {
 
   #deliverOne(): void {
     if (this.#network.length === 0) return;
-    // Mostly in order, sometimes not; a few are lost, a few come twice.
+    // Deliver mostly in order, and drop or duplicate a few messages.
     const at = this.#calm || this.#random.below(4) > 0 ? 0 : this.#random.below(this.#network.length);
     const fate = this.#calm ? 99 : this.#random.below(this.#lossOneIn);
     const packet = present(this.#network[at], 'packet');
@@ -348,7 +346,7 @@ class RandomRun {
     this.#pass(to);
   }
 
-  /** Everything works again: a leader must be found and commit, and all nodes must catch up. */
+  /** Heals all faults. A leader must then be elected and commit, and all nodes must catch up. */
   #heal(): void {
     this.#calm = true;
     this.#join();
@@ -364,13 +362,13 @@ class RandomRun {
         busy = this.#nodes.some((node) => node.group !== undefined);
       }
       const leader = this.#nodes.find((node) => node.core.status.role === 'leader');
-      // A leader of an earlier term may take the proposal and lose it with its leadership: the next gets another.
+      // A stale leader may accept the proposal and lose it when deposed, so propose again in each term.
       if (leader !== undefined && leader.core.status.term !== target?.term) {
         const proposed = leader.core.propose([bytesOf('last')]);
         if (proposed !== undefined) target = { term: leader.core.status.term, index: proposed.lastIndex };
       }
       const reached = target?.index ?? Number.POSITIVE_INFINITY;
-      // A new disk under the id of a member gets nothing before that one is removed.
+      // A new disk with a member's node id receives nothing until that member is removed.
       const members = [
         ...(leader?.core.status.configuration.voters ?? []),
         ...(leader?.core.status.configuration.learners ?? []),

@@ -1,6 +1,6 @@
 /**
- * A node for tests: a core with a disk and a state machine, whose every step is taken by the test. The
- * disk holds what was stored when the node crashes; the group under way may get lost or not.
+ * A test node: a core with a disk and a state machine, stepped by the test. Persisted state survives a crash, and the
+ * in-flight group may or may not.
  */
 import { present } from '@barnabas/common';
 import { decodeConfiguration, isMembershipChange, NO_MEMBERS, RaftCore, Rules } from '../index.js';
@@ -18,7 +18,7 @@ import type {
   SnapshotMark,
 } from '../index.js';
 
-/** A message on its way, with what the driver adds to an installSnapshot. */
+/** A message in flight, with the content that the driver adds to an installSnapshot. */
 export interface Packet {
   readonly message: Message;
   readonly content?: readonly Entry[];
@@ -29,9 +29,9 @@ export interface Disk {
   snapshot: SnapshotMark;
   /** As of the snapshot. */
   configuration: Configuration;
-  /** What the snapshot contains: all entries applied up to it. */
+  /** The snapshot's content: all entries applied up to its index. */
   content: readonly Entry[];
-  /** Those after the snapshot. */
+  /** The entries after the snapshot. */
   entries: Entry[];
 }
 
@@ -51,7 +51,7 @@ export class TestNode {
   disk: Disk;
   /** Everything that the state machine has seen. */
   applied: Entry[] = [];
-  /** The group on its way to the disk. */
+  /** The group being written to disk. */
   group: PersistGroup | undefined;
   #core: RaftCore | undefined;
   readonly #received = new Map<number, { readonly content: readonly Entry[]; readonly configuration: Configuration }>();
@@ -99,7 +99,7 @@ export class TestNode {
     return lost;
   }
 
-  /** `stored`: the group under way reaches the disk, but its messages are never sent. */
+  /** If `stored` is true, the in-flight group reaches the disk, but its messages are never sent. */
   crash(stored = false): void {
     if (stored && this.group !== undefined) this.#write(this.group);
     this.group = undefined;
@@ -108,7 +108,7 @@ export class TestNode {
   }
 
   receive({ message, content }: Packet): void {
-    // Behind the core's back: only what it asks for is used. A message for another disk is none of this one's.
+    // Stage the snapshot, which is used only if the core accepts it. Ignore messages addressed to another disk.
     if (message.type === 'installSnapshot' && message.toDirectory === this.options.directoryId) {
       this.#received.set(message.snapshot.index, { content: content ?? [], configuration: message.configuration });
     }
@@ -133,12 +133,12 @@ export class TestNode {
     return group.messages;
   }
 
-  /** The snapshot that a message asks the follower to install; undefined if it is no longer the one in force. */
+  /** The content of the snapshot that a message refers to, or undefined if it is no longer the current one. */
   contentOf({ snapshot }: InstallSnapshot): readonly Entry[] | undefined {
     return snapshot.index === this.disk.snapshot.index ? this.disk.content : undefined;
   }
 
-  /** Makes a snapshot of the state machine and lets the log behind it go. */
+  /** Takes a snapshot of the state machine and compacts the log. */
   compact(): void {
     const last = this.applied.at(-1);
     if (last === undefined || last.index <= this.disk.snapshot.index || last.index <= this.core.status.snapshot.index) {
@@ -151,7 +151,7 @@ export class TestNode {
     this.core.compact(this.disk.snapshot);
   }
 
-  /** Every configuration that its disk knows of. */
+  /** All configurations on this node's disk. */
   get configurations(): readonly Configuration[] {
     const changes = this.disk.entries.filter(({ kind }) => isMembershipChange(kind));
     return [

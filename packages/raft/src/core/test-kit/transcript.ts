@@ -1,41 +1,41 @@
 /**
- * Runs a transcript: a readable script of inputs, each followed by what the cores answered. Grammar:
+ * Runs a transcript: a readable script of inputs, each followed by the output of the cores. Grammar:
  *
  *   # comment
  *   command arguments
  *   ----
  *   output, up to an empty line
  *
- * Commands (N is a node, A->B the messages on their way from A to B):
+ * Commands (N is a node, A->B the messages in flight from A to B):
  *   nodes COUNT [of VOTERS] [keep BYTES] [append BYTES] [window MESSAGES] [bytes BYTES]
- *                        new nodes 1 to COUNT, of whom the first VOTERS vote (default all); log kept behind
- *                        a snapshot (default 0), bytes in one append, appends on their way unanswered, in
- *                        number and bytes
- *   tick N [TIMES]       time passes
- *   patience N           time passes until the node stands for election (10 ticks for node 1, 12 for node 2, ...)
- *   propose N TEXT...    one entry each
- *   read N ID            asks for a read barrier
- *   observe N M...       these have announced themselves to N
- *   add N M              N appends a change of the membership: M becomes a learner,
- *   promote N M          a voter,
- *   remove N M           nothing any more
- *   transfer N [M]       N hands the lead to M, or to the furthest
- *   ready N              takes a Ready: sends what may go at once, applies, begins to store
- *   store N              the group under way is on disk: sends what waited for it
- *   deliver A->B [TIMES] all messages on their way there (or the first few)
- *   drop A->B [TIMES]    loses them
- *   cut N...             from now on, and until "join", nothing reaches these nodes or leaves them
- *   join                 ends all cuts
- *   settle [N...]        all nodes, or those named: ready, store and deliver among them until nothing
- *                        more happens; other messages stay on their way
- *   quiet settle [N...]  the same without its output
- *   gone N FOLLOWER      the driver of N has given up sending a snapshot
- *   compact N            makes a snapshot of what is applied
- *   crash N [stored]     the group under way is lost, or with "stored" is not
- *   start N              after a crash
- *   disk N               it dies, and is started with a new disk, formatted without voters
- *   members [N...]       the configuration in force: {voters | learners}; 2.2 is node 2 with its second disk
- *   log [N...]           what cores hold
+ *                        creates nodes 1 to COUNT, of which the first VOTERS vote (default all). The options
+ *                        set the log kept after compaction (default 0), the bytes per append, and the limits
+ *                        on in-flight appends by count and by bytes
+ *   tick N [TIMES]       advances time
+ *   patience N           advances time until the node campaigns (10 ticks for node 1, 12 for node 2, ...)
+ *   propose N TEXT...    proposes one entry per word
+ *   read N ID            requests a read barrier
+ *   observe N M...       announces these nodes to N
+ *   add N M              N appends a membership change that adds M as a learner,
+ *   promote N M          promotes M to voter,
+ *   remove N M           or removes M
+ *   transfer N [M]       N transfers leadership to M, or to the most up-to-date voter
+ *   ready N              takes a Ready: sends the immediate messages, applies entries, starts the write
+ *   store N              completes the write, and sends the messages that waited for it
+ *   deliver A->B [TIMES] delivers all of these messages, or the first TIMES
+ *   drop A->B [TIMES]    drops them
+ *   cut N...             isolates these nodes until "join"
+ *   join                 ends all isolation
+ *   settle [N...]        runs ready, store and deliver among all nodes, or those named, until they are
+ *                        idle; other messages stay in flight
+ *   quiet settle [N...]  the same without output
+ *   gone N FOLLOWER      N's driver abandons a snapshot transfer
+ *   compact N            takes a snapshot of the applied entries
+ *   crash N [stored]     crashes N; the in-flight group is lost unless "stored" is given
+ *   start N              restarts N after a crash
+ *   disk N               crashes N and starts it with a new disk, formatted without voters
+ *   members [N...]       prints the configuration as {voters | learners}; 2.2 is node 2 with its second disk
+ *   log [N...]           prints the logs
  *   status [N...]
  */
 import { assert, present } from '@barnabas/common';
@@ -48,10 +48,10 @@ import type { Packet } from './test-node.js';
 
 const ELECTION_TICKS = 10;
 
-/** Node 1 has the shortest patience, 10 ticks, and each further one 2 ticks more: known beforehand, and never equal. */
+/** Fixed, distinct election timeouts: 10 ticks for node 1, and 2 more for each further node. */
 const patienceOf = (id: NodeId): Random => ({ below: () => 2 * (id - 1), float: () => 0 });
 
-/** Runs a whole transcript and returns it with the outputs as they are. */
+/** Runs a transcript and returns it with the actual outputs. */
 export function runTranscript(text: string): string {
   const run = new TranscriptRun();
   const blocks = text.split('\n\n').map((block) => block.trim());
