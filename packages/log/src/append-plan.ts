@@ -1,10 +1,10 @@
 /**
- * Decides about an append before anything changes: which batches are refused, which are duplicates,
- * and what is stored. Pure: takes the state, returns a plan; log-state.ts applies it.
+ * Validates an append before any state changes: decides which batches are rejected, which are duplicates, and what to
+ * store. Pure: takes the state and returns a plan, which log-state.ts applies.
  *
- * Checked here and nowhere else: CRC and structure, max.message.bytes, what a producer may send,
- * timestamps, sequences and producer epochs, conditions, contiguity of a leader's batches.
- * The batches are copied at most once, into the buffer that is patched, stored and cached.
+ * This is the only place that checks CRC and structure, max.message.bytes, the batch types that a producer may send,
+ * timestamps, sequence numbers and producer epochs, append conditions, and the contiguity of a leader's batches.
+ * Batches are copied at most once, into the buffer that is patched, stored and cached.
  */
 import { assert } from '@barnabas/common';
 import {
@@ -80,16 +80,16 @@ export function planLeaderAppend(
     return { kind: 'duplicate', baseOffset: first.baseOffset, lastOffset: last.lastOffset };
   }
   checkMarkers(state, headers);
-  // Behind the duplicates: a condition does not hold any more once its own append stands in the log.
+  // Check this after duplicate detection: a condition no longer holds once its own append is in the log.
   if (options.condition !== undefined) checkCondition(options.condition, view());
   const logAppendTime = isAppendTime ? options.now : -1;
-  // Batches that were encoded again are in a new buffer, which only this log holds: they need no copy either.
+  // Re-encoded batches are in a new buffer that only this log references, so they need no copy either.
   const stored = options.handedOver === true || conforming !== batches ? conforming : leaderMemory.copyOf(conforming);
   const assigned = assignOffsets(headers, stored, state.logEndOffset, options.leaderEpoch, logAppendTime);
   return { kind: 'append', batches: assigned, logAppendTime };
 }
 
-/** Batches of another cluster's log at their offsets there, in this cluster's leader epoch. */
+/** Plans the append of mirrored batches, which keep their source offsets but get this cluster's leader epoch. */
 function planMirrorAppend(
   { logEndOffset }: LogState,
   given: Buffer,
@@ -114,7 +114,7 @@ function outOfPlace(kind: string, baseOffset: number, logEndOffset: number): Bar
   );
 }
 
-/** A leader's batches as they are: checked for damage and place, not for what its topic allows. */
+/** Plans the append of a leader's batches, unchanged. Checks integrity and position, but not the topic's limits. */
 export function planFollowerAppend(state: LogState, batches: Buffer, handedOver: boolean): readonly PlannedBatch[] {
   const headers = readAll(batches, undefined);
   let expected = state.logEndOffset;
@@ -169,8 +169,9 @@ function checkLeaderBatch(
 }
 
 /**
- * A coordinator's marker that says what the log knows already: such markers raise their producer's epoch. It comes again
- * when a coordinator has not heard that it was written, and must not end the transaction after it.
+ * Whether a coordinator's marker has already been applied, which shows in the producer epoch because such markers bump
+ * it. A coordinator that got no acknowledgement resends the marker, and the duplicate must not end the next
+ * transaction.
  */
 function hasEnded(state: LogState, header: BatchHeader): boolean {
   const entry = isCoordinatorsMarker(header) ? state.producers.entry(header.producerId) : undefined;
@@ -181,7 +182,10 @@ function isOf(producer: TransactionalProducer, { producerId, producerEpoch }: Ba
   return producer.producerId === producerId && producer.producerEpoch === producerEpoch;
 }
 
-/** A transaction begins in a partition only where its coordinator has been asked; and until it ends its producer writes nothing else. */
+/**
+ * A transaction can start in a partition only after its coordinator has verified it. Until it ends, its producer can
+ * write nothing outside it.
+ */
 function checkTransaction(
   { transactions, producers }: LogState,
   header: BatchHeader,
@@ -202,7 +206,7 @@ function checkTransaction(
   );
 }
 
-/** A producer's own marker that ends nothing: what it was to commit is not here. */
+/** Rejects a producer's own commit marker if the producer has no open transaction in this log. */
 function checkMarkers({ transactions }: LogState, headers: readonly BatchHeader[]): void {
   const [first] = headers;
   if (first === undefined || !first.isControl || isCoordinatorsMarker(first) || transactions.isOpen(first.producerId)) {
@@ -213,7 +217,7 @@ function checkMarkers({ transactions }: LogState, headers: readonly BatchHeader[
   });
 }
 
-/** Where keys count, records can be read; where records are kept by their keys, they have some. */
+/** Records must be decodable if their keys are used, and must have a key if the topic is compacted. */
 function checkKeys(batches: Buffer, isCompacted: boolean): void {
   for (const { header, at } of splitBatches(batches)) {
     if (header.isControl) continue;
@@ -225,10 +229,10 @@ function checkKeys(batches: Buffer, isCompacted: boolean): void {
   }
 }
 
-/** A week, and the day for which such a record is kept behind its time. */
+/** One week, plus the day for which a delayed record is retained after it is due. */
 const MAX_COMPACTED_WAIT_MS = 8 * 24 * 3_600_000;
 
-/** Compaction stops before a record that waits for its time: one that waits for a year would end it for a year. */
+/** Limits delays in compacted topics. Compaction stops at a delayed record, so a long delay would stall it. */
 function checkWaiting(headers: readonly BatchHeader[], batches: Buffer, now: number): void {
   const latestMs = now + MAX_COMPACTED_WAIT_MS;
   if (headers.every(({ maxTimestamp }) => maxTimestamp <= latestMs)) return;
@@ -242,8 +246,8 @@ function checkWaiting(headers: readonly BatchHeader[], batches: Buffer, now: num
 }
 
 /**
- * A header tells the first and the largest timestamp. Where the topic limits how old a record may be, those
- * between them have to be decoded.
+ * A batch header has only the first and the largest timestamp. If the topic limits the age of records, the other
+ * timestamps must be decoded.
  */
 function mayHoldEarlierRecords(header: BatchHeader, config: LogConfig, now: number): boolean {
   if (config.messageTimestampType !== 'CreateTime' || header.isControl || header.recordCount < 2) return false;
@@ -251,8 +255,8 @@ function mayHoldEarlierRecords(header: BatchHeader, config: LogConfig, now: numb
 }
 
 /**
- * The header's largest timestamp may be the time until which a record is kept that waits for its time (waiting.ts of
- * @barnabas/protocol). Only batches that would be refused for it are decoded.
+ * The header's largest timestamp may be the retention deadline of a delayed record (waiting.ts in @barnabas/protocol)
+ * rather than a record timestamp. A batch is decoded only if that value would get it rejected.
  */
 function latestTimestamp(header: BatchHeader, batches: Buffer, at: number, config: LogConfig, now: number): number {
   if (header.maxTimestamp - now <= config.messageTimestampAfterMaxMs) return header.maxTimestamp;
@@ -281,7 +285,7 @@ function checkTimestamp(timestamp: number, config: LogConfig, now: number): void
   );
 }
 
-/** All batches or none: one append is one retry unit, and a mixture has no contiguous offsets to answer with. */
+/** Either all batches are duplicates or none: an append is retried as a unit, and a mix has no contiguous offsets. */
 function findDuplicates(state: LogState, headers: readonly BatchHeader[]): ProducedBatch[] {
   const checker = state.producers.checker();
   const duplicates: ProducedBatch[] = [];

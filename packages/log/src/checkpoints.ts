@@ -1,12 +1,12 @@
 /**
- * The small database of a log directory. It holds the directory's cluster and node, whether the broker closed it in
- * good order, and the values that change in place: high watermarks, log start offsets, and how far logs are compacted.
- * In a partition's own database, whose keys only grow, such values would be out of order.
+ * The checkpoint database of a log directory. It holds the directory's cluster and node id, the clean shutdown marker,
+ * and the values that are updated in place: high watermarks, log start offsets and compaction progress. These would
+ * break the append-only key order of a partition's own database.
  *
- * The open database is the lock on the directory: LevelDB refuses a second process.
+ * The open database also locks the directory, because LevelDB rejects a second process.
  *
- * After a write that failed, on a full disk for example, LevelDB goes on behind the half-written entry, and the next
- * open of the database finds damage there. So the database is closed and opened again before the next write.
+ * After a failed write, for example on a full disk, LevelDB keeps appending after the partial entry, and the next open
+ * finds corruption there. The database is therefore reopened before the next write.
  */
 import { decodeCleanerCheckpoint, encodeCleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
@@ -19,9 +19,9 @@ export interface Checkpoint {
   readonly logStartOffset: number;
 }
 
-/** The directories of a broker that has several, as each of them knows it. */
+/** The log directories of a broker that has several. Each directory stores a copy. */
 export interface DirectorySet {
-  /** Of all together. */
+  /** The id of the whole set. */
   readonly id: string;
   readonly members: readonly string[];
 }
@@ -37,7 +37,7 @@ export interface DiskMark {
   };
 }
 
-/** A log that comes from another directory of the broker. */
+/** A log that is being moved here from another directory of the broker. */
 export interface Arrival {
   readonly topicId: string;
   readonly partition: number;
@@ -62,11 +62,11 @@ const ARRIVALS = { gte: Buffer.from('arrival/'), lt: Buffer.from('arrival0') };
 const WHOLE = 'whole';
 const OWNER_VERSION = 1;
 const VALUE_BYTES = 20;
-/** Little is written here, so little is reserved. */
+/** Writes are rare and small, so a small buffer suffices. */
 const WRITE_BUFFER_BYTES = 256 * 1024;
 
 export class Checkpoints {
-  /** As on disk, to write only what changed. */
+  /** The values on disk, so that only changes are written. */
   readonly #written = new Map<string, Checkpoint>();
 
   /** A write has failed since the database was opened. */
@@ -76,13 +76,13 @@ export class Checkpoints {
   #isClosed = false;
 
   private constructor(
-    /** Undefined: it could not be opened again yet. */
+    /** Undefined until the database has been reopened successfully. */
     private current: KeyValueStore | undefined,
     private readonly reopen: () => Promise<KeyValueStore>,
     private readonly directory: string,
     private readonly cleanShutdown: CleanShutdown,
     readonly directoryId: string | undefined,
-    /** The directory belonged to no broker before. */
+    /** Whether the directory had no owner before. */
     readonly isNew: boolean,
     readonly markAtOpen: DiskMark | undefined,
   ) {}
@@ -95,7 +95,7 @@ export class Checkpoints {
       readonly clusterId: string;
       readonly nodeId: number;
       readonly newDirectoryId?: string;
-      /** Writes of the directory are lost: it gets a new id, so that controllers take nothing for granted that it had. */
+      /** The directory has lost writes. It gets a new id, so that controllers do not rely on its old contents. */
       readonly isIncomplete?: boolean;
     },
   ): Promise<Checkpoints> {
@@ -133,7 +133,7 @@ export class Checkpoints {
     return checkpoint ?? NOTHING;
   }
 
-  /** Writes those that changed, in one write. */
+  /** Writes the checkpoints that changed, in one write. */
   async write(
     entries: Iterable<{ readonly topicId: string; readonly partition: number; readonly checkpoint: Checkpoint }>,
     options: { readonly sync: boolean },
@@ -158,19 +158,19 @@ export class Checkpoints {
     return decodeCleanerCheckpoint(await this.#get(cleanerKeyFor(topicId, partition)));
   }
 
-  /** Synced: what follows may rest on it. */
+  /** Synced, because subsequent steps depend on it. */
   async writeCleaner(topicId: string, partition: number, checkpoint: CleanerCheckpoint): Promise<void> {
     const value = encodeCleanerCheckpoint(checkpoint);
     await this.#write([{ type: 'put', key: cleanerKeyFor(topicId, partition), value }], { sync: true });
   }
 
-  /** Where the batches on this disk begin: those below are in the remote store. */
+  /** The local log start offset. Earlier batches are in remote storage. */
   async readLocalStart(topicId: string, partition: number): Promise<number> {
     const value = await this.#get(tierKeyFor(topicId, partition));
     return value === undefined ? 0 : Number(value.toString());
   }
 
-  /** Synced: batches below are deleted afterwards. */
+  /** Synced, because the batches below the offset are deleted next. */
   async writeLocalStart(topicId: string, partition: number, offset: number): Promise<void> {
     const operation = { type: 'put', key: tierKeyFor(topicId, partition), value: Buffer.from(`${offset}`) } as const;
     await this.#write([operation], { sync: true });
@@ -181,21 +181,21 @@ export class Checkpoints {
     return value === undefined ? undefined : (JSON.parse(value.toString()) as DirectorySet);
   }
 
-  /** Synced: controllers are told the id. */
+  /** Synced, because the id is reported to the controllers. */
   async writeSet(set: DirectorySet): Promise<void> {
     const value = Buffer.from(JSON.stringify(set));
     if ((await this.#get(DIRECTORY_SET_KEY))?.equals(value) === true) return;
     await this.#write([{ type: 'put', key: DIRECTORY_SET_KEY, value }], { sync: true });
   }
 
-  /** Synced. The id that the controller knows is that of the set, or the directory's own if it never was in one. */
+  /** Synced. The controller knows the set's id, or the directory's own id if it was never in a set. */
   async replaceId(id: string): Promise<void> {
     const set = await this.readSet();
     if (set !== undefined) await this.writeSet({ ...set, id });
     else await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
   }
 
-  /** Synced: the controller is told the generation afterwards. */
+  /** Synced, because the generation is reported to the controller next. */
   async writeMark(mark: DiskMark): Promise<void> {
     const text = Buffer.from(JSON.stringify(mark));
     const crc = Buffer.alloc(4);
@@ -203,7 +203,7 @@ export class Checkpoints {
     await this.#write([{ type: 'put', key: MARK_KEY, value: Buffer.concat([crc, text]) }], { sync: true });
   }
 
-  /** Logs whose copy from another directory was begun here, and whether it is whole. */
+  /** The logs whose move to this directory has started, and whether each copy is complete. */
   async readArrivals(): Promise<readonly Arrival[]> {
     const found: Arrival[] = [];
     for await (const entries of (await this.#store()).read({ ...ARRIVALS, chunkBytes: 4096 })) {
@@ -215,13 +215,15 @@ export class Checkpoints {
     return found;
   }
 
-  /** Synced: until it is said to be whole, what is here of the log is worth nothing. */
+  /** Synced. Marks the local copy as invalid until `arrived` is called. */
   async beginArrival(topicId: string, partition: number): Promise<void> {
     const value = Buffer.from('begun');
     await this.#write([{ type: 'put', key: arrivalKeyFor(topicId, partition), value }], { sync: true });
   }
 
-  /** Synced, in one write: the log is here, with what the other directory knew of it. What is there of it is old. */
+  /**
+   * Marks the copy as complete and imports the log's checkpoints, in one synced write. The source copy is now stale.
+   */
   async arrived(topicId: string, partition: number, from: Checkpoints): Promise<void> {
     const operations: StoreOperation[] = [
       { type: 'put', key: arrivalKeyFor(topicId, partition), value: Buffer.from(WHOLE) },
@@ -234,7 +236,7 @@ export class Checkpoints {
     await this.read(topicId, partition);
   }
 
-  /** Nothing is left of the log in other directories, or nothing here. */
+  /** Ends a move, once either the source copy or the incomplete local copy has been removed. */
   async endArrival(topicId: string, partition: number): Promise<void> {
     await this.#write([{ type: 'del', key: arrivalKeyFor(topicId, partition) }], { sync: true });
   }
@@ -247,7 +249,7 @@ export class Checkpoints {
     );
   }
 
-  /** Everything is on disk; nothing is written afterwards. */
+  /** Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. */
   async stoppedInOrder(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
     const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs }));
     await this.#write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
@@ -264,7 +266,7 @@ export class Checkpoints {
     return (await this.#store()).get(key);
   }
 
-  /** One after the other: none may come behind one that fails. */
+  /** Serializes writes, so that none is appended after a failed one. */
   #write(operations: readonly StoreOperation[], options: { readonly sync: boolean }): Promise<void> {
     const written = this.#lastWrite.then(async () => {
       const store = this.#isTorn ? await this.#openAgain() : await this.#store();
@@ -301,7 +303,7 @@ export class Checkpoints {
   }
 }
 
-/** The directory id is on disk before a controller is told of it. */
+/** Persists the directory id before it is reported to a controller. */
 async function directoryIdOf(
   store: KeyValueStore,
   {
@@ -315,7 +317,7 @@ async function directoryIdOf(
   return newId;
 }
 
-/** It holds for one start: from here on a crash is a crash. */
+/** Reads and deletes the clean shutdown marker, so that a later crash is detected as one. */
 async function takeCleanShutdown(store: KeyValueStore): Promise<CleanShutdown> {
   const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>() };
   const value = await store.get(CLEAN_SHUTDOWN_KEY);
@@ -333,7 +335,7 @@ async function takeCleanShutdown(store: KeyValueStore): Promise<CleanShutdown> {
   }
 }
 
-/** A damaged mark counts as none, and so the directory as an older copy. */
+/** A corrupt mark is treated as missing, so the directory counts as an older copy. */
 function decodeMark(value: Buffer | undefined): DiskMark | undefined {
   if (value === undefined || value.length < 4 || value.readUInt32BE() !== crc32c(value.subarray(4))) return undefined;
   return JSON.parse(value.subarray(4).toString()) as DiskMark;
@@ -351,7 +353,7 @@ function tierKeyFor(topicId: string, partition: number): Buffer {
   return Buffer.from(`tier/${topicId}/${partition}`);
 }
 
-/** Of all that is known of a log. */
+/** All keys that belong to a log. */
 function keysOf(topicId: string, partition: number): readonly Buffer[] {
   return [Buffer.from(keyFor(topicId, partition)), cleanerKeyFor(topicId, partition), tierKeyFor(topicId, partition)];
 }
@@ -368,7 +370,7 @@ function encode({ highWatermark, logStartOffset }: Checkpoint): Buffer {
   return value;
 }
 
-/** Undefined for damaged bytes: both offsets have a safe substitute, 0, which the log itself corrects. */
+/** Returns undefined for corrupt bytes. Both offsets then default to 0, which is safe because the log corrects it. */
 function decode(value: Buffer): Checkpoint | undefined {
   if (value.length !== VALUE_BYTES || value.readUInt32BE(16) !== crc32c(value.subarray(0, 16))) return undefined;
   return { highWatermark: Number(value.readBigInt64BE(0)), logStartOffset: Number(value.readBigInt64BE(8)) };

@@ -1,15 +1,16 @@
 /**
- * Makes batches what their topic asks for, before they are appended: their records are decoded and encoded again. Pure,
- * and the only place of the log that decodes records to write them. Hardly any batch needs it:
- *   compression.type other than 'producer';
- *   message.timestamp.type=LogAppendTime for records that wait for their time. Such a batch has one timestamp for all, in
- *   the field that says until when they are kept (waiting.ts of @barnabas/protocol): here each record gets its own.
+ * Re-encodes batches before an append to match the topic's configuration. Pure, and the only part of the log that
+ * decodes records in order to write them. It is needed in only two cases:
+ *   - compression.type is not 'producer'.
+ *   - message.timestamp.type is LogAppendTime and the batch has delayed records. A LogAppendTime batch stores its
+ *     single timestamp in the field that holds their retention deadline (waiting.ts in @barnabas/protocol), so
+ *     each record is stamped individually instead.
  */
 import { BarnabasError, BatchBuilder, decodeRecords, splitBatches, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader, CompressionType } from '@barnabas/protocol';
 import type { LogConfig } from './log-config.js';
 
-/** The most that one batch may decompress to, so that a small request cannot take all memory. */
+/** The limit on a batch's decompressed size, so that a small request cannot exhaust memory. */
 const MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024;
 
 /** Control batches stay as they are. */
@@ -18,8 +19,8 @@ function conforms(header: BatchHeader, config: LogConfig): boolean {
 }
 
 /**
- * The same buffer when there is nothing to do. Throws CORRUPT_MESSAGE or INVALID_RECORD for batches
- * that do not decode, MESSAGE_TOO_LARGE for ones that decompress beyond all measure.
+ * Returns the same buffer if no change is needed. Throws CORRUPT_MESSAGE or INVALID_RECORD if a batch cannot be
+ * decoded, and MESSAGE_TOO_LARGE if it exceeds the decompression limit.
  */
 export function conformBatches(batches: Buffer, config: LogConfig): Buffer {
   const slices = [...splitBatches(batches)];
@@ -33,15 +34,15 @@ export function conformBatches(batches: Buffer, config: LogConfig): Buffer {
   );
 }
 
-/** What clients' clocks may be ahead without their batches being opened for it. */
+/** How far a client's clock may be ahead before its batches are decoded to look for delayed records. */
 const CLOCK_SKEW_MS = 1_000;
 
-/** Whether the batch keeps its type and largest timestamp in a topic of LogAppendTime: `stampWaiting` made it. */
+/** Whether `stampWaiting` made the batch, which then keeps its timestamp type and largest timestamp. */
 export function isStampedWaiting({ baseTimestamp, maxTimestamp }: BatchHeader, now: number): boolean {
   return baseTimestamp === now && maxTimestamp > now + CLOCK_SKEW_MS;
 }
 
-/** For topics of LogAppendTime: records that wait get that time one by one. The same buffer when none does. */
+/** For LogAppendTime topics, stamps each record of batches with delayed records. Otherwise returns the same buffer. */
 export function stampWaiting(batches: Buffer, config: LogConfig, now: number): Buffer {
   const slices = [...splitBatches(batches)];
   const mayWait = ({ isControl, maxTimestamp }: BatchHeader): boolean =>
@@ -58,7 +59,7 @@ export function stampWaiting(batches: Buffer, config: LogConfig, now: number): B
 
 interface Encoding {
   readonly compression: CompressionType;
-  /** Instead of those that the records have. */
+  /** Overrides the records' timestamps. */
   readonly timestamp?: number;
 }
 

@@ -1,9 +1,9 @@
 /**
- * Tells the current state of a broker's log directories from an older copy of them.
+ * Detects log directories that were restored from an older copy.
  *
- * The broker raises a generation number on all its directories every few seconds and reports it to the controller. A
- * directory with a lower generation than the controller knows was restored from a copy. With each generation the
- * broker also stores how far it has seen the metadata, which reveals controllers that were restored from a copy.
+ * Every few seconds the broker increments a generation number in all its directories and reports it to the controller.
+ * A directory whose generation is lower than the controller's was restored from a copy. With each generation the broker
+ * also stores its position in the metadata, which reveals controllers that were restored from a copy.
  */
 import type { Checkpoints, DiskMark } from './checkpoints.js';
 

@@ -1,6 +1,6 @@
 /**
- * Reads a partition's directory while no broker has to run, for `barnabas log dump`. Works on a
- * private picture of the files: nothing in the directory is changed, whatever state it is in.
+ * Reads a partition's directory for `barnabas log dump`, without needing a broker. Works on a private snapshot of the
+ * files, so the directory is never modified, whatever its state.
  */
 import { basename } from 'node:path';
 import { BarnabasError, validateBatch } from '@barnabas/protocol';
@@ -20,36 +20,39 @@ export type DumpedEntry =
       readonly offset: number;
       readonly header: BatchHeader;
       readonly bytes: Buffer;
-      /** Batches are missing before it: it does not begin where the one before it ended, and no damaged batch lies between. */
+      /**
+       * Batches are missing before this one: it does not start at the previous batch's end, and no corrupt batch is in
+       * between.
+       */
       readonly gapBefore: boolean;
       /** Everything before it was synced when it was written. */
       readonly afterSync: boolean;
     }
   | { readonly kind: 'segmentEnd'; readonly offset: number; readonly end: SegmentEnd }
-  /** Never decoded further; `offset` is -1 where not even the key makes sense. */
+  /** An entry that cannot be decoded. `offset` is -1 if even its key is invalid. */
   | {
       readonly kind: 'corrupt';
       readonly offset: number;
       readonly bytes: Buffer;
       readonly why: string;
-      /** By its key. False for a segment end, and for a key that cannot be decoded. */
+      /** Whether the key is a batch's. False for a segment end, and for a key that cannot be decoded. */
       readonly isBatch: boolean;
     };
 
 export interface DumpOptions {
-  /** From the batch at or behind this offset. */
+  /** Start with the batch at or after this offset. */
   readonly fromOffset?: number;
   readonly factory?: StoreFactory;
 }
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** What a directory's name says; undefined when it is not a partition's. */
+/** Parses a directory's name. Returns undefined if it is not a partition directory. */
 export function partitionOfDirectory(directory: string): TopicPartition | undefined {
   return parseDirectoryName(basename(directory));
 }
 
-/** Everything in the directory in order, each batch with the verdict on its CRC. Throws StoreError for no database. */
+/** Yields all entries in order, checking each batch's CRC. Throws StoreError if the directory has no database. */
 export async function* dumpLog(
   directory: string,
   { fromOffset = 0, factory = offlineLogStores }: DumpOptions = {},
@@ -70,8 +73,8 @@ export async function* dumpLog(
 }
 
 /**
- * Where the next batch has to begin; undefined when that is unknown. A damaged batch does not say how far
- * it reaches, so what follows it is no gap.
+ * The offset at which the next batch must start, or undefined if unknown. A corrupt batch has no known end, so what
+ * follows it is not reported as a gap.
  */
 function expectedAfter(dumped: DumpedEntry, expected: number | undefined): number | undefined {
   switch (dumped.kind) {

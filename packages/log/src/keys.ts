@@ -1,16 +1,16 @@
 /**
- * Keys of a partition's database: 8 bytes of offset, big-endian, then 1 byte of kind.
- * They sort by offset; at one offset the end of a segment comes before the batch that follows it.
- * Table and reasons: docs/protocols/partition-log.md, section 2.
+ * The keys of a partition's database: an 8-byte big-endian offset, then 1 byte for the kind. Keys sort by offset, and
+ * at the same offset a segment end sorts before the next batch.
+ * For the layout and rationale, see docs/protocols/partition-log.md, section 2.
  */
 import { assert } from '@barnabas/common';
 
 export type EntryKind =
-  /** A segment ends below this offset; holds what recovery and retention need to know of it. */
+  /** Marks the exclusive end of a segment, and holds the state that recovery and retention need. */
   | 'segmentEnd'
   /** A batch, by its base offset. */
   | 'batch'
-  /** A batch at whose writing everything before it was already synced to disk. */
+  /** A batch that was written after everything before it had been synced. */
   | 'batchAfterSync';
 
 export interface LogKey {
@@ -37,7 +37,7 @@ export function encodeKey(offset: number, kind: EntryKind): Buffer {
   return key;
 }
 
-/** Undefined for what this version does not know. */
+/** Returns undefined for a key that this version does not recognize. */
 export function decodeKey(key: Buffer): LogKey | undefined {
   if (key.length !== KEY_BYTES) return undefined;
   const kind = KIND_OF.get(key.readUInt8(8));
@@ -50,7 +50,7 @@ export function keyAt(offset: number): Buffer {
   return encodeKey(offset, 'segmentEnd');
 }
 
-/** Behind the end of a segment, if one is there, and before the batch at this offset. */
+/** A key that sorts after the segment end at this offset, if any, and before the batch at this offset. */
 export function keyBehindSegmentEnd(offset: number): Buffer {
   const key = keyAt(offset);
   key.writeUInt8(BYTE_OF.segmentEnd + 1, 8);

@@ -1,4 +1,4 @@
-/** A topic's configuration as far as its logs act on it: Kafka's topic keys in camel case, with Kafka's defaults unless noted. */
+/** The topic settings that affect a log: Kafka's topic keys in camel case, with Kafka's defaults unless noted. */
 import { crc32c } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
 
@@ -7,38 +7,40 @@ export const UNLIMITED = Number.MAX_SAFE_INTEGER;
 
 export interface LogConfig {
   readonly cleanupPolicy: readonly ('delete' | 'compact')[];
-  /** Milliseconds that tombstones stay once compaction has passed them. */
+  /** Milliseconds for which tombstones are retained after they are first compacted. */
   readonly deleteRetentionMs: number;
-  /** The dirty part of a log, 0 to 1, above which it is compacted. */
+  /** The dirty ratio, from 0 to 1, above which a log is compacted. */
   readonly minCleanableDirtyRatio: number;
   /** Records younger than this are not compacted. */
   readonly minCompactionLagMs: number;
-  /** Dirty records older than this make a log due whatever its ratio. */
+  /** Dirty records older than this trigger compaction regardless of the dirty ratio. */
   readonly maxCompactionLagMs: number;
-  /** 'producer' keeps what the producer chose. */
+  /** 'producer' keeps the producer's compression. */
   readonly compressionType: 'producer' | 'uncompressed' | Exclude<CompressionType, 'none'>;
-  /** -1 leaves it to zlib. */
+  /** -1 uses zlib's default. */
   readonly compressionGzipLevel: number;
   readonly compressionZstdLevel: number;
-  /** Milliseconds between a log's deletion and that of its files. */
+  /** Milliseconds between deleting a log and deleting its files. */
   readonly fileDeleteDelayMs: number;
-  /** Keeps an index of keys, for conditions and histories. */
+  /** Maintains a key index for conditional appends and key histories. */
   readonly keyIndexEnable?: boolean;
-  /** A sync after this many records; 1, unlike Kafka's default, syncs every write before it is acknowledged. */
+  /**
+   * Sync after this many records. The default, unlike Kafka's, is 1: every write is synced before it is acknowledged.
+   */
   readonly flushMessages: number;
-  /** A sync at the latest this long after a write. */
+  /** Sync no later than this long after a write. */
   readonly flushMs: number;
   readonly maxMessageBytes: number;
   readonly messageTimestampType: 'CreateTime' | 'LogAppendTime';
   readonly messageTimestampBeforeMaxMs: number;
   readonly messageTimestampAfterMaxMs: number;
-  /** Copies closed segments to the broker's remote store. */
+  /** Copies closed segments to remote storage. */
   readonly remoteStorageEnable?: boolean;
-  /** Nothing more is copied there, and what is on this disk stays there as retentionMs and retentionBytes say. */
+  /** Stops copying to remote storage. Local data then follows retentionMs and retentionBytes. */
   readonly remoteLogCopyDisable?: boolean;
-  /** Without remoteStorageEnable: records that are there alone are deleted. */
+  /** Deletes records that exist only in remote storage when remoteStorageEnable is off. */
   readonly remoteLogDeleteOnDisable?: boolean;
-  /** What stays on this disk of segments that are in the remote store too; -1 is everything, -2 as retentionMs says. */
+  /** Local retention of segments that are also in remote storage. -1 is unlimited, and -2 uses retentionMs. */
   readonly localRetentionMs?: number;
   readonly localRetentionBytes?: number;
   /** -1 is unlimited. */
@@ -48,7 +50,7 @@ export interface LogConfig {
   /** Segments are closed at this size or at 64 MiB, whichever comes first. */
   readonly segmentBytes: number;
   readonly segmentMs: number;
-  /** By up to so much less segments are closed earlier; see rollingConfig. */
+  /** The maximum amount by which segmentMs is shortened. See rollingConfig. */
   readonly segmentJitterMs?: number;
 }
 
@@ -80,8 +82,8 @@ export const DEFAULT_LOG_CONFIG: LogConfig = Object.freeze({
 });
 
 /**
- * The configuration by which the segments of one log are closed. Logs that began together would close theirs together:
- * each has a share of segment.jitter.ms of its own, the same in every life and on every replica.
+ * The configuration for rolling one log's segments. To keep logs that were created together from rolling together, each
+ * gets its own fraction of segment.jitter.ms, which is the same across restarts and replicas.
  */
 export function rollingConfig(
   config: LogConfig,

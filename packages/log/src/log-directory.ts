@@ -1,10 +1,10 @@
 /**
- * Names of partition directories within log.dir: `<topic>-<partition>.<topicId>`, and the same with
- * `.deleted` behind it once the log is deleted and waits for its files to go, or with `.stray-<time>` where it is
- * put aside until then, in milliseconds since the epoch. The index of its keys is beside it, with `.keys`. Pure.
+ * The names of partition directories within log.dir: `<topic>-<partition>.<topicId>`. A deleted log whose files await
+ * removal has the suffix `.deleted`. A stray log has `.stray-<time>`, where the time is when it will be removed, in
+ * milliseconds since the epoch. The key index is a sibling directory with the suffix `.keys`. Pure.
  *
- * The topic id makes the name unique: a topic made again under an old name gets other directories.
- * The topic's part is for people, so it is cut where a file system would refuse the length.
+ * The topic id makes the name unique, so a recreated topic gets new directories. The topic name is only for humans, and
+ * is truncated to fit the file system's length limit.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { TopicPartition } from './types.js';
@@ -19,11 +19,11 @@ const NAME = /^([A-Za-z0-9._-]+)-(\d{1,10})\.([A-Za-z0-9_-]{16,36})(?:(\.deleted
 
 export interface ParsedName extends TopicPartition {
   readonly isDeleted: boolean;
-  /** When the files of a log that is put aside go; undefined for others. */
+  /** When a stray log's files will be removed. Undefined for other logs. */
   readonly strayUntil: number | undefined;
 }
 
-/** Throws INVALID_REQUEST for what could not be a directory's name. */
+/** Throws INVALID_REQUEST if the partition cannot form a valid directory name. */
 export function directoryName({ topic, topicId, partition }: TopicPartition): string {
   const isName = TOPIC.test(topic) && TOPIC_ID.test(topicId);
   if (!isName || !Number.isInteger(partition) || partition < 0 || partition > 0x7fff_ffff) {
@@ -48,18 +48,18 @@ export function keyIndexName(partition: TopicPartition): string {
   return directoryName(partition) + KEYS;
 }
 
-/** Whose keys an index has, by the name of its directory; undefined for other directories. */
+/** The name of the log directory that an index directory belongs to, or undefined if it is not an index. */
 export function logOfKeyIndex(name: string): string | undefined {
   const log = name.endsWith(KEYS) ? name.slice(0, -KEYS.length) : undefined;
   return log !== undefined && parseDirectoryName(log) !== undefined ? log : undefined;
 }
 
-/** Whether it holds a log or an index: a log directory has other ones, too. */
+/** Whether a subdirectory of log.dir holds a log or a key index, as opposed to something else. */
 export function isDatabaseOfLog(name: string): boolean {
   return parseDirectoryName(name) !== undefined || logOfKeyIndex(name) !== undefined;
 }
 
-/** Undefined for directories that are no logs. A long topic's name comes back cut. */
+/** Returns undefined if the directory is not a log. A long topic name is returned truncated. */
 export function parseDirectoryName(name: string): ParsedName | undefined {
   const [, topic, partition, topicId, deleted, until] = NAME.exec(name) ?? [];
   if (topic === undefined || partition === undefined || topicId === undefined) return undefined;

@@ -1,10 +1,11 @@
 /**
- * The logs of a broker over several directories, on a disk each (log.dirs): a new log goes where the fewest are, unless
- * that directory is cordoned, and stays there. Each directory has its own lock, checkpoints and share of the limits.
+ * Manages a broker's logs across several directories, one per disk (log.dirs). A new log is placed in the uncordoned
+ * directory with the fewest logs, and stays there. Each directory has its own lock, checkpoints and share of the
+ * limits.
  *
- * Owns: in which directory a log is, and by which id the controllers know the broker's disks. That id changes when a
- * directory that had logs is missing or empty, as it does for a single disk that was replaced: then the controllers take
- * nothing for granted that this broker had.
+ * Owns the assignment of logs to directories, and the id by which controllers know the broker's disks. That id changes
+ * if a directory that had logs is missing or empty, just as when a single disk is replaced. The controllers then no
+ * longer rely on any data that this broker had.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
@@ -31,7 +32,7 @@ import type {
   TopicPartition,
 } from './types.js';
 
-/** Four of LevelDB, and up to five descriptors of value files. */
+/** Four descriptors for LevelDB, and up to five for value files. */
 const FILES_PER_DATABASE = 9;
 /** The rest is left to connections. */
 const OPEN_FILES_SHARE = 0.6;
@@ -46,7 +47,7 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
   const opened: StoredLogManager[] = [];
   try {
     for (const [index, each] of directories.entries()) {
-      // An id for each disk, of which the first is the one that a single disk would get.
+      // Each disk gets an id. The first gets the same id that a single disk would.
       const id = newDirectoryId === undefined || index === 0 ? newDirectoryId : `${newDirectoryId}-${index}`;
       const own = { ...options, directory: each, limits, ...(id === undefined ? {} : { newDirectoryId: id }) };
       opened.push(await openDirectory(own));
@@ -70,11 +71,11 @@ class LogDisks implements LogManager {
   /** Logs that are being deleted and have not been opened again since. */
   readonly #leaving = new Set<string>();
   readonly #moves: LogMoves;
-  /** Logs that change their directory at this moment: whatever is to be done with them waits. */
+  /** Logs that are switching directories. Other operations on them wait. */
   readonly #changing = new Map<string, Promise<void>>();
   /** Directories that were chosen for logs which are not here yet. */
   readonly #chosen = new Map<string, StoredLogManager>();
-  /** Logs of each directory. Each heartbeat asks for the emptiest once for every log that is not open yet. */
+  /** The number of logs per directory, cached because each heartbeat needs the emptiest for every unopened log. */
   readonly #counts = new Map<StoredLogManager, number>();
 
   constructor(
@@ -130,7 +131,7 @@ class LogDisks implements LogManager {
   async deleteLog(topicId: string, partition: number, options: DeleteLogOptions = {}): Promise<void> {
     const id = idOf({ topicId, partition });
     if (this.#changing.has(id)) await this.#changing.get(id);
-    // What is put aside is given back where it is.
+    // A stray log is restored in the directory where it is kept, so keep its assignment.
     if (options.keepMs === undefined) this.#leaving.add(id);
     await this.homes.get(id)?.deleteLog(topicId, partition, options);
     if (this.#leaving.delete(id)) this.#setHome(id, undefined);
@@ -193,7 +194,7 @@ class LogDisks implements LogManager {
     if (home !== undefined) this.#counts.set(home, (this.#counts.get(home) ?? 0) + change);
   }
 
-  /** Each log counts from when it is first opened, so that many made at once are spread. */
+  /** A log counts from its first open, so that logs created together are spread across the directories. */
   #emptiest(): StoredLogManager {
     const open = this.disks.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
     return (open.length > 0 ? open : this.disks).reduce((best, disk) =>
@@ -202,7 +203,7 @@ class LogDisks implements LogManager {
   }
 }
 
-/** Logs that had come to a directory when the broker ended: what is left of them in others is old. */
+/** Finishes moves that were committed before the broker stopped, by removing the stale source copies. */
 async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
   for (const disk of disks) {
     const arrivals = await disk.checkpoints.readArrivals();
@@ -216,7 +217,7 @@ async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
   }
 }
 
-/** Where each log is, those that were put aside too. */
+/** Finds the directory of each log, including stray logs. */
 async function findHomes(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
   const homes = new Map<string, StoredLogManager>();
   for (const disk of disks) for (const stray of disk.strays()) homes.set(stray, disk);
@@ -232,7 +233,7 @@ async function findHomes(disks: readonly StoredLogManager[]): Promise<Map<string
   return homes;
 }
 
-/** The id of the broker's disks together. One directory that never had others beside it is its own set. */
+/** The id of the broker's set of disks. A directory that has always been the only one uses its own id. */
 async function identify(disks: readonly Checkpoints[], newId: string | undefined): Promise<string | undefined> {
   const members = disks.flatMap(({ directoryId }) => (directoryId === undefined ? [] : [directoryId]));
   const sets = (await Promise.all(disks.map((disk) => disk.readSet()))).filter((set) => set !== undefined);
@@ -247,7 +248,7 @@ async function identify(disks: readonly Checkpoints[], newId: string | undefined
   return id;
 }
 
-/** A directory that was made now has nothing that could be missing. */
+/** Ignores newly created directories, which cannot have lost data. */
 function cleanShutdownEpochOf(disks: readonly Checkpoints[]): number {
   const epochs = new Set(disks.filter(({ isNew }) => !isNew).map(({ cleanShutdownEpoch }) => cleanShutdownEpoch));
   const [epoch = -1] = epochs;

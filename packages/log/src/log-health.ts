@@ -1,6 +1,6 @@
 /**
- * Whether a log may be used, and what a failure makes of that: online, then offline or closed for
- * good. The one place that decides which errors take a log offline.
+ * Tracks whether a log is usable. A log starts online and can become offline or closed, both permanently. This is the
+ * only place that decides which errors take a log offline.
  */
 import type { Logger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -42,7 +42,7 @@ export class LogHealth {
     return closedLog(this.log);
   }
 
-  /** What to throw for a failure; corruption and a failing disk take the log offline. */
+  /** Returns the error to throw for a failure. Corruption and disk failures take the log offline. */
   blame(error: unknown): Error {
     if (this.#closed) return closedLog(this.log);
     if (error instanceof CorruptEntry) return this.#goOffline(corruptLog(this.log, error.offset, error.message, error));
@@ -50,7 +50,7 @@ export class LogHealth {
     return error instanceof Error ? error : new Error(String(error));
   }
 
-  /** For a failed write, whatever the reason: what is in memory and what is on disk differ now. */
+  /** Takes the log offline after any failed write, because memory and disk now disagree. */
   blameWrite(error: unknown): BarnabasError {
     return this.#closed ? closedLog(this.log) : this.#goOffline(failedStorage(this.log, error));
   }

@@ -1,15 +1,16 @@
-/** Broker-wide sizes and times, where the configuration says nothing else. */
+/** The default broker-wide size and time limits. */
 import type { LogLimits } from './types.js';
 
 const MIB = 1024 * 1024;
 
 /**
- * Write buffers of 4 MiB: LevelDB writes a full buffer to disk at once, and syncs of all other logs wait for it. Beside a
- * partition that takes 6 MiB/s, p99 of small records is 14 ms with 4 MiB and 20 ms with 8. With 2 MiB a partition takes
- * a fifth less of large batches, with 4 MiB up to a tenth. Memory (up to twice the size for each database) and the time to
- * open again (LevelDB rewrites what was in the buffer) grow with the size too.
+ * Write buffers are 4 MiB because LevelDB flushes a full buffer in one go, and the syncs of all other logs wait for it.
+ * Next to a partition that receives 6 MiB/s, the p99 latency of small records is 14 ms with 4 MiB and 20 ms with 8 MiB.
+ * A partition's throughput for large batches is a fifth lower with 2 MiB, and up to a tenth lower with 4 MiB. Memory
+ * use (up to twice the size per database) and reopen time (LevelDB rewrites the buffer's contents) also grow with the
+ * size.
  *
- * The journal: up to four partitions that receive large writes are faster with a sync each than with a second write.
+ * Journal: with up to four partitions receiving large writes, a sync for each is faster than a second write.
  */
 export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   maxOpenDatabases: 1000,

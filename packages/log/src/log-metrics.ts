@@ -1,4 +1,4 @@
-/** What all logs of a broker count together. */
+/** Metrics aggregated over all logs of a broker. */
 import type { Metrics } from '@barnabas/common';
 import type { LogManagerStats } from './types.js';
 

@@ -1,10 +1,9 @@
 /**
- * Moves logs from one directory of a broker to another while they are used, one after the other (Kafka's
- * AlterReplicaLogDirs).
+ * Moves logs between a broker's directories while they are in use, one at a time (Kafka's AlterReplicaLogDirs).
  *
- * The files of a log are copied until little is left of them that is new; for the rest its users wait. The directory that
- * it comes to notes that a copy has begun, and in one synced write that the log is there: a start after a crash takes the
- * copy away, or what is left in the old directory.
+ * A log's files are copied in rounds until little new data remains, and its users wait while the rest is copied. The
+ * target directory records the start of the copy, and later its completion in one synced write. After a crash, startup
+ * removes either the incomplete copy or the leftovers in the source directory.
  */
 import { EventQueue } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -12,9 +11,9 @@ import { nameOf } from './storage-errors.js';
 import type { StoredLogManager } from './stored-log-manager.js';
 import type { TopicPartition } from './types.js';
 
-/** Its users wait for about as much as this to be copied. */
+/** The approximate amount of data that is copied while the log's users wait. */
 const LITTLE_BYTES = 16 * 1024 * 1024;
-/** A log that grows faster than it is copied is not followed for ever. */
+/** Bounds the rounds for a log that grows faster than it is copied. */
 const MAX_ROUNDS = 10;
 
 export interface LogMove {
@@ -25,7 +24,7 @@ export interface LogMove {
 
 export interface LogMovesOptions {
   readonly logger: Logger;
-  /** Where a log is now; undefined once it is deleted. */
+  /** A log's current directory, or undefined if it was deleted. */
   readonly homeOf: (log: TopicPartition) => StoredLogManager | undefined;
   /** Runs the step that changes the log's directory. The log is not opened, closed or deleted meanwhile. */
   readonly handOver: (move: LogMove, step: () => Promise<void>) => Promise<void>;
@@ -34,7 +33,7 @@ export interface LogMovesOptions {
 export class LogMoves {
   readonly #queue = new EventQueue();
   readonly #stopping = new AbortController();
-  /** Where logs are to go, by their names: the last wish counts. */
+  /** The target directories by log name. The latest request wins. */
   readonly #targets = new Map<string, StoredLogManager>();
 
   constructor(private readonly options: LogMovesOptions) {}
@@ -60,7 +59,7 @@ export class LogMoves {
       });
   }
 
-  /** Breaks off what is copied. */
+  /** Aborts any copy in progress. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#queue.close();
@@ -78,7 +77,7 @@ export class LogMoves {
     } catch (error) {
       if (from.isUndecided(log)) throw error;
       await to.dropArrival(log);
-      // It was deleted meanwhile.
+      // The log was deleted in the meantime.
       if (this.options.homeOf(log) !== from) return;
       throw error;
     }

@@ -1,10 +1,9 @@
 /**
- * Reads of one log: from the tail in memory, else from disk, verified. Owns the bounds that a read
- * must keep to and the lookups by timestamp. Changes nothing, but for taking the log offline when
- * the disk holds something else than was written.
+ * Reads from one log: from the tail cache if possible, and otherwise from disk, with verification. Enforces the bounds
+ * of a read and performs timestamp lookups. Its only side effect is to take the log offline on corruption.
  *
- * A read does not wait its turn, so retention and truncation may take away what it is reading. That
- * is OFFSET_OUT_OF_RANGE and no corruption; `changing` tells the two apart.
+ * Reads are not serialized with retention and truncation, which may remove the data being read. That is
+ * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
  */
 import { BarnabasError, emptyBatch, readBatchHeader } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
@@ -37,7 +36,7 @@ export interface LogReaderOptions {
   readonly writtenTo: () => number;
 }
 
-/** The batch has left this disk since the read began, and is in the remote store. */
+/** The batch moved from the local disk to remote storage during the read. */
 class LeftTheDisk extends BarnabasError {
   constructor(log: TopicPartition) {
     super('KAFKA_STORAGE_ERROR', `records of ${nameOf(log)} have just been moved to the remote store: try again`);
@@ -45,17 +44,17 @@ class LeftTheDisk extends BarnabasError {
 }
 
 export class LogReader {
-  /** Begun and finished truncations together: odd during one. */
+  /** Incremented at the start and end of each truncation, so it is odd during one. */
   #changes = 0;
-  /** Begun and finished stretches of compaction together. */
+  /** Incremented at the start and end of each compaction step. */
   #rewrites = 0;
   #rewriting: Promise<unknown> = Promise.resolve();
-  /** Read last: readers go through a segment in many reads. */
+  /** The most recently loaded list, cached because a reader needs many reads per segment. */
   #listed: { readonly endOffset: number; readonly aborted: readonly AbortedTransaction[] } | undefined;
 
   constructor(private readonly options: LogReaderOptions) {}
 
-  /** While `change` runs, what is missing on disk is no corruption. */
+  /** Runs a change during which missing data is not treated as corruption. */
   async changing<T>(change: () => Promise<T>): Promise<T> {
     this.#changes++;
     this.#listed = undefined;
@@ -68,8 +67,8 @@ export class LogReader {
   }
 
   /**
-   * While `change` runs, batches are replaced by others over the same offsets. A read that looks twice
-   * may see one from before and one from after, which do not fit together: it is repeated.
+   * Runs a change that replaces batches with others covering the same offsets. A read that accesses the store twice may
+   * see inconsistent old and new batches, and is then retried.
    */
   async rewriting<T>(change: () => Promise<T>): Promise<T> {
     this.#rewrites++;
@@ -101,7 +100,7 @@ export class LogReader {
     return this.#committed(request, this.#counted(await tier.read(stored), 'remote'));
   }
 
-  /** Without the records of aborted transactions, where that is asked for; offsets stay as they are. */
+  /** Strips the records of aborted transactions if requested. Offsets are unchanged. */
   async #committed({ offset, committedOnly }: ReadRequest, result: ReadResult): Promise<ReadResult> {
     if (committedOnly !== true || result.batches.length === 0) return result;
     const aborted = await this.abortedIn(offset, result.nextOffset);
@@ -118,11 +117,11 @@ export class LogReader {
     return known;
   }
 
-  /** What the end of a closed segment says. */
+  /** Loads the aborted transactions from the end of a closed segment. */
   async #abortedOf(endOffset: number): Promise<readonly AbortedTransaction[]> {
     if (this.#listed?.endOffset === endOffset) return this.#listed.aborted;
     const { logStartOffset } = this.options.state();
-    // Deleted since its batches were read.
+    // The segment was deleted after its batches were read.
     if (endOffset <= logStartOffset) throw this.outOfRange(endOffset - 1);
     const aborted = await this.#fromDisk(endOffset, (store) => loadAborted(store, endOffset, logStartOffset));
     this.#listed = { endOffset, aborted };
@@ -141,7 +140,7 @@ export class LogReader {
     try {
       return await findAtOrAfter(this.#lookupSource(), from, Math.min(maxOffset, logEndOffset));
     } catch (error) {
-      // What was looked for is deleted meanwhile: then the first record is a later one.
+      // The record was deleted in the meantime, so retry from the new log start.
       if (this.options.health.offline !== undefined || this.options.state().logStartOffset <= from) throw error;
       return this.recordAtOrAfter(offset, maxOffset);
     }
@@ -152,7 +151,7 @@ export class LogReader {
     return findMaxTimestamp(this.#lookupSource());
   }
 
-  /** Nothing may truncate or delete meanwhile. */
+  /** Must not run concurrently with truncation or deletion. */
   async verify(): Promise<VerifyReport> {
     const { health, writtenTo } = this.options;
     const counts = { batches: 0, records: 0, bytes: 0 };
@@ -208,7 +207,7 @@ export class LogReader {
         const { active } = this.options.state().segments;
         if (segment.baseOffset === active.baseOffset) return active.timeIndex.entries;
         const bytes = await this.#fromDisk(segment.baseOffset, (store) => store.get(keyAt(segment.endOffset)));
-        // Damaged or gone, it only makes the search longer.
+        // A corrupt or missing time index only makes the search slower.
         return (bytes === undefined ? undefined : decodeSegmentEnd(bytes))?.timeIndex ?? [];
       },
     };

@@ -1,11 +1,11 @@
 /**
- * The beginning of one log: raised by deletions of records and by retention, and what lies below it
- * removed. What retention allows is retention.ts.
+ * Advances a log's start offset for record deletion and retention, and removes the data below it. retention.ts decides
+ * what retention may delete.
  *
  * Invariants:
- *   what is deleted is said to be so, and leaves the database, only once the checkpoint has the log
- *   start: deletions are not synced, and what was gone must not come back;
- *   of segments that go the end of the last one stays, and is on the disk before anything goes.
+ *   - A deletion is acknowledged, and its data removed, only after the log start offset is checkpointed. Removals
+ *     are not synced, and deleted records must not reappear.
+ *   - The segment end of the last deleted segment is kept, and is on disk before anything is removed.
  */
 import { keyAt } from './keys.js';
 import type { LogConfig } from './log-config.js';
@@ -20,16 +20,16 @@ export interface LogStartParts {
   readonly store: StoreHandle;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
-  /** Everything appended so far is on disk. */
+  /** Syncs everything appended so far. */
   readonly flush: () => Promise<void>;
   /** Closes the active segment without waiting for it to fill. */
   readonly closeSegment: () => Promise<void>;
-  /** Runs when nothing else changes the log's shape. */
+  /** Runs a job serialized with the other structural changes to the log. */
   readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
-  /** Puts the log start offset on disk. */
+  /** Persists the log start offset. */
   readonly persist: () => Promise<void>;
   readonly producerIdExpirationMs: number;
-  /** What is known of records that wait for their time. */
+  /** Returns the known information about a segment's delayed records. */
   readonly contentOf: (segment: SegmentSummary) => SegmentContent | undefined;
 }
 
@@ -45,19 +45,19 @@ export class LogStart {
 
   constructor(
     private readonly parts: LogStartParts,
-    /** What the checkpoint surely has. */
+    /** The log start offset that is known to be checkpointed. */
     private durable: number,
   ) {}
 
   /** Resolves once no crash can bring back what is below the offset. */
   async raiseTo(offset: number): Promise<void> {
-    // Not compared with the log start itself: the call that moved it there may still be waiting for the disk.
+    // Compare with the durable offset: the call that advanced the log start may still be waiting for the disk.
     if (offset <= this.durable) return;
     this.parts.state().moveLogStart(offset);
     await this.parts.inTurn(async () => {
       await this.persist();
       const { segments, logStartOffset } = this.parts.state();
-      // Only whole segments free room, and a full disk takes no records that would close this one.
+      // Only whole segments free space, and on a full disk no append would ever close this one.
       if (!segments.active.isEmpty && segments.active.endOffset <= logStartOffset) await this.parts.closeSegment();
       await this.#deleteSegmentsBelow();
     });
@@ -70,7 +70,7 @@ export class LogStart {
       log.producers.expire(input.now, producerIdExpirationMs, log.transactions);
       const { startOffset, sieveTo } = retainedFrom(log.view, config(), input, contentOf);
       if (input.isFollower !== true) log.moveLogStart(startOffset);
-      // Not than it was: a deletion that waits for its turn behind this has moved it, and not yet written it down.
+      // Compare with the durable offset: a queued deletion may have advanced the log start without persisting it.
       if (log.logStartOffset > this.durable) await this.persist();
       const deleted = await this.#deleteSegmentsBelow();
       await this.#reclaimOnce();
@@ -80,7 +80,7 @@ export class LogStart {
     });
   }
 
-  /** Also for a log start that has moved otherwise. */
+  /** Persists the log start offset, also when other code has moved it. */
   async persist(): Promise<void> {
     const { logStartOffset } = this.parts.state();
     await this.parts.persist();
@@ -95,15 +95,14 @@ export class LogStart {
     this.#isReclaimed = true;
   }
 
-  /** Segments that end at or below the log start: their keys go, and then their disk space. */
+  /** Deletes the keys of the segments that end at or below the log start, and then reclaims their disk space. */
   async #deleteSegmentsBelow(): Promise<SegmentSummary[]> {
     const { segments, logStartOffset } = this.parts.state();
     const dropped = segments.dropBelow(logStartOffset);
     const last = dropped.at(-1);
     if (last === undefined) return [];
-    // The end of the last dropped segment stays: it may then be the only entry that says where the log goes on. It may
-    // still be on its way to the disk: if the batches were deleted first, a crash would leave an empty log that
-    // starts at a wrong offset.
+    // Keep the end of the last dropped segment, which may be the only entry that records the next offset. It may still
+    // be in flight: if the batches were deleted first, a crash would leave an empty log at the wrong offset.
     await this.parts.flush();
     const below = { lt: keyAt(last.endOffset) };
     await this.parts.store.use(async (store) => {

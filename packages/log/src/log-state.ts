@@ -1,10 +1,10 @@
 /**
- * Everything that a log knows in memory, changed by one event: a batch stands behind the log end.
- * Appends and recovery both go through it, so they cannot disagree. Pure.
+ * A log's in-memory state, which changes when a batch is added at the log end. Appends and recovery share this code, so
+ * they cannot disagree. Pure.
  *
  * Invariants (L1 and L2 of docs/protocols/partition-log.md), checked at every change:
  *   logStartOffset <= logEndOffset;
- *   a batch begins at the log end, and its epoch is not below the latest.
+ *   a batch starts at the log end, and its epoch is not below the latest.
  */
 import { assert } from '@barnabas/common';
 import type { BatchHeader, TransactionOutcome } from '@barnabas/protocol';
@@ -31,7 +31,7 @@ export class LogState {
     this.#check();
   }
 
-  /** The state at a segment end. `closed` are all segments still there, this one last. */
+  /** The state at a segment end. `closed` lists all remaining segments, ending with this one. */
   static at(offset: number, end: SegmentEnd | undefined, closed: readonly SegmentSummary[]): LogState {
     return new LogState(
       closed[0]?.baseOffset ?? offset,
@@ -50,13 +50,13 @@ export class LogState {
     return this.segments.active.endOffset;
   }
 
-  /** What retention judges by. */
+  /** The input to retention decisions. */
   get view(): RetentionView {
     const { closed, sizeInBytes } = this.segments;
     return { closed, sizeInBytes, logStartOffset: this.#logStartOffset };
   }
 
-  /** `outcome`: of a transaction marker; see outcomeOf. */
+  /** `outcome` is set for a transaction marker. See outcomeOf. */
   appended(header: BatchHeader, now: number, outcome?: TransactionOutcome): void {
     assert(header.baseOffset === this.logEndOffset, 'a batch begins at the log end', {
       baseOffset: header.baseOffset,
@@ -82,7 +82,7 @@ export class LogState {
     };
   }
 
-  /** Moves the log start up; never down. */
+  /** Advances the log start offset. Ignores a lower offset. */
   moveLogStart(offset: number): void {
     if (offset <= this.#logStartOffset) return;
     this.#logStartOffset = offset;
@@ -99,11 +99,11 @@ export class LogState {
 }
 
 /**
- * Where each leader epoch began in a log (Kafka's leader epoch cache). Pure.
+ * The start offset of each leader epoch in a log (Kafka's leader epoch cache). Pure.
  *
- * Invariants (checked when they could break):
- *   epochs and their start offsets both grow strictly;
- *   no start offset lies above the log end offset.
+ * Invariants (checked wherever they could break):
+ *   epochs and their start offsets are strictly increasing;
+ *   no start offset is above the log end offset.
  */
 export class LeaderEpochs {
   #starts: EpochStart[];
@@ -112,7 +112,7 @@ export class LeaderEpochs {
     this.#starts = [...starts];
   }
 
-  /** -1 while there is none. */
+  /** The latest epoch, or -1 if there is none. */
   get latest(): number {
     return this.#starts.at(-1)?.leaderEpoch ?? -1;
   }
@@ -131,7 +131,7 @@ export class LeaderEpochs {
       baseOffset,
       lastStart: last?.startOffset,
     });
-    // Every record of the last epoch was deleted and the log start moved up to the log end: it has none.
+    // The last epoch is empty: all its records were deleted, and the log start advanced to the log end.
     if (last?.startOffset === baseOffset) this.#starts.pop();
     this.#starts.push({ leaderEpoch, startOffset: baseOffset });
   }
@@ -153,7 +153,7 @@ export class LeaderEpochs {
     return this.#starts.findLast((start) => start.startOffset <= offset)?.leaderEpoch;
   }
 
-  /** The log starts at this offset now: epochs that end at or below it are forgotten. */
+  /** Advances the log start, dropping the epochs that end at or below it. */
   logStartMoved(logStartOffset: number): void {
     const first = this.#starts.findLastIndex((start) => start.startOffset <= logStartOffset);
     if (first === -1) return;

@@ -1,12 +1,12 @@
 /**
- * What a log knows of transactions: which are open, how far what is decided is committed, and which were
- * aborted. Pure; derived from batches in offset order. Protocol: docs/protocols/transactions.md, section 4.
+ * A log's transaction state: the open transactions, the decided ones whose markers are not yet committed, and the
+ * aborted ones. Pure, and derived from batches in offset order. Protocol: docs/protocols/transactions.md, section 4.
  *
- * A transaction is undecided for readers until its marker is below the high watermark. The first offset of
- * an undecided transaction is the last stable offset.
+ * Readers treat a transaction as undecided until its marker is below the high watermark. The last stable offset is the
+ * first offset of the earliest undecided transaction.
  *
- * Lists of aborted transactions stand in the segment end of the segment that has their markers. Here are
- * those of the active segment, and of each older one where its list is and how far it reaches back.
+ * Aborted transactions are listed in the segment end of the segment that contains their markers. Memory holds the list
+ * for the active segment and, for each older segment, the location of its list and the lowest offset that it covers.
  */
 import { firstNotBefore } from '@barnabas/common';
 import { RecordReader, readControlRecord } from '@barnabas/protocol';
@@ -18,33 +18,33 @@ export interface OpenTransaction {
 }
 
 export interface AbortedTransaction extends OpenTransaction {
-  /** Of its marker. */
+  /** The offset of the transaction's marker. */
   readonly lastOffset: number;
 }
 
 /** A closed segment with markers of aborted transactions. */
 export interface AbortedSegment {
   readonly endOffset: number;
-  /** The lowest of theirs, perhaps in an earlier segment. */
+  /** The lowest first offset of those transactions, which may be in an earlier segment. */
   readonly firstOffset: number;
 }
 
-/** As a segment end has it. */
+/** The transaction state stored in a segment end. */
 export interface TransactionsAtEnd {
   readonly open: readonly OpenTransaction[];
-  /** With markers in this segment. */
+  /** The aborted transactions whose markers are in this segment. */
   readonly aborted: readonly AbortedTransaction[];
-  /** This segment included. */
+  /** The segments with aborted transactions, up to and including this one. */
   readonly segments: readonly AbortedSegment[];
 }
 
-/** Lists of closed segments that stay in memory: their segment ends may be on their way to the disk. */
+/** The number of closed segments whose lists stay in memory, because their segment ends may still be in flight. */
 const LISTS_KEPT = 16;
 
 export class LogTransactions {
   /** First offsets by producer, the lowest first. */
   readonly #open = new Map<number, number>();
-  /** Decided, with markers that may not be committed yet; in order of the markers. */
+  /** Decided transactions whose markers may not be committed yet, in marker order. */
   #decided: AbortedTransaction[] = [];
   #aborted: AbortedTransaction[] = [];
   #segments: AbortedSegment[];
@@ -55,7 +55,7 @@ export class LogTransactions {
     this.#segments = [...(end?.segments ?? [])];
   }
 
-  /** The lowest first. */
+  /** The open transactions, by ascending first offset. */
   get open(): readonly OpenTransaction[] {
     return [...this.#open].map(([producerId, firstOffset]) => ({ producerId, firstOffset }));
   }
@@ -65,12 +65,12 @@ export class LogTransactions {
     return this.#open.has(producerId);
   }
 
-  /** First offset of what the producer has open; -1: nothing. */
+  /** The first offset of the producer's open transaction, or -1 if it has none. */
   startOf(producerId: number): number {
     return this.#open.get(producerId) ?? -1;
   }
 
-  /** A batch stands in the log; `outcome` is that of a marker. */
+  /** Records an appended batch. `outcome` is set for a marker. */
   appended({ producerId, baseOffset, isTransactional, isControl }: BatchHeader, outcome?: TransactionOutcome): void {
     if (!isTransactional) return;
     const firstOffset = this.#open.get(producerId);
@@ -85,7 +85,7 @@ export class LogTransactions {
     if (outcome === 'abort') this.#aborted.push(ended);
   }
 
-  /** The end of what readers of committed records may see. */
+  /** The exclusive upper bound for read_committed readers. */
   lastStableOffset(highWatermark: number): number {
     const [firstOpen = highWatermark] = this.#open.values();
     let stable = Math.min(highWatermark, firstOpen);
@@ -95,14 +95,14 @@ export class LogTransactions {
     return stable;
   }
 
-  /** The high watermark has moved: markers below it are committed, and need not be remembered. */
+  /** Forgets the markers below the new high watermark, which are committed. */
   committed(highWatermark: number): void {
     const [first] = this.#decided;
     if (first === undefined || first.lastOffset >= highWatermark) return;
     this.#decided = this.#decided.filter(({ lastOffset }) => lastOffset >= highWatermark);
   }
 
-  /** The active segment is closed at the offset. Undefined: there is nothing to remember. */
+  /** Closes the active segment at the offset. Returns undefined if there is no state to store. */
   closeSegment(endOffset: number, logStartOffset: number): TransactionsAtEnd | undefined {
     const aborted = this.#aborted;
     this.#aborted = [];
@@ -119,7 +119,10 @@ export class LogTransactions {
     return { open, aborted, segments: this.#segments };
   }
 
-  /** Aborted transactions with records in the range, from memory; `elsewhere` are segment ends with others. */
+  /**
+   * Finds the aborted transactions that overlap the range. `known` are in memory; `elsewhere` lists the segment ends
+   * that hold the rest.
+   */
   abortedIn(from: number, to: number): { readonly known: AbortedTransaction[]; readonly elsewhere: number[] } {
     const overlaps = (one: AbortedTransaction): boolean => one.lastOffset >= from && one.firstOffset < to;
     const known = this.#aborted.filter(overlaps);
@@ -134,7 +137,7 @@ export class LogTransactions {
   }
 }
 
-/** Tells batches of aborted transactions from others; fast with many of both. */
+/** Returns a predicate for batches of aborted transactions, efficient for many transactions and batches. */
 export function abortedBatches(aborted: readonly AbortedTransaction[]): (header: BatchHeader) => boolean {
   const byProducer = new Map<number, AbortedTransaction[]>();
   for (const one of aborted) {
@@ -146,13 +149,13 @@ export function abortedBatches(aborted: readonly AbortedTransaction[]): (header:
   return ({ producerId, baseOffset, isTransactional, isControl }) => {
     const ones = isTransactional && !isControl ? byProducer.get(producerId) : undefined;
     if (ones === undefined) return false;
-    // The first whose marker is behind the batch: transactions of one producer do not overlap.
+    // Find the first marker after the batch. One producer's transactions never overlap.
     const next = ones[firstNotBefore(ones, ({ lastOffset }) => lastOffset <= baseOffset)];
     return (next?.firstOffset ?? Infinity) <= baseOffset;
   };
 }
 
-/** How a marker says that its transaction has ended; undefined for any other batch. */
+/** The outcome in a transaction marker, or undefined for any other batch. */
 export function outcomeOf(header: BatchHeader, bytes: Buffer): TransactionOutcome | undefined {
   if (!header.isControl || !header.isTransactional || header.recordCount === 0) return undefined;
   const control = readControlRecord(new RecordReader(bytes).read());

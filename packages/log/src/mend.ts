@@ -9,7 +9,7 @@ import type { Entry, KeyValueStore, StoreOperation } from '@barnabas/store';
 import { decodeKey, encodeKey } from './keys.js';
 import { batchOf, CorruptEntry } from './stored-batches.js';
 
-/** Offsets whose records are gone; `to` is exclusive. */
+/** A range of offsets whose records are lost. `to` is exclusive. */
 export interface LostRange {
   readonly from: number;
   readonly to: number;
@@ -18,13 +18,13 @@ export interface LostRange {
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /**
- * `committedTo`: the log held everything below. `localStartOffset`: batches below are in the remote store. Synced when it
- * returns.
+ * Repairs and syncs the log. It is known to have held every offset below `committedTo`. Batches below
+ * `localStartOffset` are in remote storage.
  */
 export async function mend(store: KeyValueStore, committedTo: number, localStartOffset = 0): Promise<LostRange[]> {
   const lost: LostRange[] = [];
   let leaderEpoch = 0;
-  /** Undefined before the first entry: where it is, the log begins. */
+  /** The next expected offset. Undefined before the first entry, which defines the log start. */
   let expected: number | undefined;
   const fill = (to: number): StoreOperation[] => {
     const from = Math.max(expected ?? to, localStartOffset);
@@ -41,7 +41,7 @@ export async function mend(store: KeyValueStore, committedTo: number, localStart
       const isMisplaced = key === undefined || key.offset < (expected ?? 0);
       if (isMisplaced || (key.kind !== 'segmentEnd' && header === undefined)) {
         operations.push({ type: 'del', key: entry.key });
-        // A damaged batch at the beginning of the log: what follows says how far it reached.
+        // If the log's first batch is corrupt, the next entry shows where it ended.
         if (key !== undefined) expected ??= key.offset;
         continue;
       }
@@ -58,7 +58,7 @@ export async function mend(store: KeyValueStore, committedTo: number, localStart
   return lost;
 }
 
-/** Undefined for a batch that recovery or a reader would refuse. */
+/** Returns undefined for a batch that recovery or a reader would reject. */
 function intact(entry: Entry, offset: number, leaderEpoch: number): BatchHeader | undefined {
   try {
     const { header } = batchOf(entry, offset);

@@ -1,10 +1,10 @@
 /**
- * The databases of one broker, opened when they are used and closed when they are idle or too many.
+ * A pool of a broker's databases, which are opened on demand and closed when idle or when too many are open.
  *
- * Owns: how many are open, which one goes first (the longest unused; never one in use), and how the
- * write buffers share their budget. Does not know what is in them.
+ * Owns the limit on open databases, eviction (least recently used first, and never one in use), and the division of the
+ * write buffer budget. It knows nothing about their contents.
  *
- * Invariant: at most `maxOpen` databases are open, being opened or being closed at any time.
+ * Invariant: at most `maxOpen` databases are open, opening or closing at any time.
  */
 import { deferred } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
@@ -28,13 +28,13 @@ export interface OpenStoresOptions {
   readonly onCloseError: (location: string, error: unknown) => void;
 }
 
-/** No database gets a smaller write buffer: below this LevelDB makes tables too small to be worth it. */
+/** The minimum write buffer. With less, LevelDB creates inefficiently small tables. */
 const MIN_WRITE_BUFFER_BYTES = 2 * 1024 * 1024;
 
 interface OpenStore {
   readonly location: string;
   readonly store: Promise<KeyValueStore>;
-  /** The store, once no user waits for it to open. Later users begin at once, and overtake nobody. */
+  /** The store, once no user is waiting for it to open. Later users can then start immediately without reordering. */
   ready: KeyValueStore | undefined;
   readonly writeBufferBytes: number;
   users: number;
@@ -44,12 +44,15 @@ interface OpenStore {
 }
 
 export class OpenStores {
-  /** The longest unused first. */
+  /** Least recently used first. */
   readonly #open = new Map<string, OpenStore>();
   /** Closing syncs, and a failed sync is final: the next use of the database fails with the error, until `close`. */
   readonly #closeErrors = new Map<string, unknown>();
   #change: Deferred<void> | undefined;
-  /** None was unused at the last look, nor released since. Thousands may wait for room, and each change wakes them all. */
+  /**
+   * Avoids rescanning while every database is in use. Thousands of callers may be waiting, and each change wakes them
+   * all.
+   */
   #areAllInUse = false;
   #idleTimer: Timer | undefined;
   #usedWriteBufferBytes = 0;

@@ -1,14 +1,14 @@
 /**
- * What a log remembers of idempotent producers, so that a batch sent twice is stored once. Pure.
+ * The state of idempotent producers, which ensures that a retried batch is stored only once. Pure.
  *
- * Owns: the last five batches and the epoch of each producer id; the four refusals of a sequence.
- * Does not own transactions (log-transactions.ts): a coordinator's marker raises its producer's epoch, so that whatever
- * is late of the transaction that it ends is refused, and sequences begin again at 0. A producer's own marker has the next
- * sequence, and is judged by it like any other batch.
+ * Owns each producer id's epoch and last five batches, and the four ways in which a sequence is rejected. Transactions
+ * belong to log-transactions.ts. A coordinator's marker bumps the producer's epoch, which fences late batches of the
+ * ended transaction and restarts sequences at 0. A producer's own marker carries the next sequence number and is
+ * validated like any other batch.
  *
- * Derived from batch headers in offset order; a copy travels in every segment end.
- * Expiry counts from when this broker last appended for the producer, not from its timestamps:
- * a producer that replays old data is not forgotten between two batches.
+ * The state is derived from batch headers in offset order, and every segment end stores a copy. Expiry counts from this
+ * broker's last append for the producer rather than from record timestamps, so a producer that replays old data does
+ * not expire between two batches.
  */
 import { BarnabasError, REQUEST_MEMORY_MS, isCoordinatorsMarker, isRequestProducer } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
@@ -57,13 +57,13 @@ export class ProducerStates {
     return this.#entries.get(producerId);
   }
 
-  /** A batch stands in the log. `header` has its final offsets. */
+  /** Records an appended batch. `header` has its final offsets. */
   appended(header: BatchHeader, now: number): void {
     if (header.producerId === -1) return;
     this.#entries.set(header.producerId, entryAfter(this.#entries.get(header.producerId), header, now));
   }
 
-  /** Forgets producers that have stopped writing, but none that has a transaction open. */
+  /** Expires inactive producers, except those with an open transaction. */
   expire(now: number, expirationMs: number, transactions?: { isOpen(producerId: number): boolean }): void {
     for (const [producerId, entry] of this.#entries) {
       const memoryMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
@@ -72,7 +72,7 @@ export class ProducerStates {
     }
   }
 
-  /** Checks batches of one append, each seen against those before it, without changing anything. */
+  /** Returns a checker that validates the batches of one append in order, without changing this state. */
   checker(): ProducerChecker {
     return new ProducerChecker(this);
   }
@@ -87,8 +87,7 @@ export class ProducerChecker {
   constructor(private readonly states: ProducerStates) {}
 
   /**
-   * Throws INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER or UNKNOWN_PRODUCER_ID for what may not
-   * be appended.
+   * Throws INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER or UNKNOWN_PRODUCER_ID if the batch must be rejected.
    */
   check(header: BatchHeader): SequenceVerdict {
     if (header.producerId === -1) return { kind: 'new' };
@@ -127,10 +126,10 @@ function findDuplicate(entry: ProducerEntry, header: BatchHeader): ProducedBatch
   );
 }
 
-// Unlike Kafka since KIP-360, which takes any sequence of a producer it does not know. Otherwise:
-//   1. A producer sends batches 0 and 1, pipelined. Batch 0 comes while there is no leader and is refused.
-//   2. The election ends. Batch 1 comes, and would be the first of this producer.
-//   3. Batch 0 comes again and is refused for good, or stands behind batch 1 under another epoch.
+// An unknown producer must start at sequence 0. Kafka accepts any sequence since KIP-360, but that would allow this:
+//   1. A producer pipelines batches 0 and 1. Batch 0 arrives while there is no leader and is rejected.
+//   2. The election ends. Batch 1 arrives and becomes this producer's first.
+//   3. Batch 0 is retried, and is either rejected permanently or stored after batch 1 under another epoch.
 function checkFirst({ producerId, baseSequence }: BatchHeader): void {
   if (baseSequence === 0) return;
   throw new BarnabasError(

@@ -1,18 +1,18 @@
 /**
- * Rebuilds a log's state from its database and decides what the end of it is worth.
+ * Rebuilds a log's state from its database, and decides how much of its tail is valid.
  *
- * Reads backwards (keys only) to the last intact segment end, then forwards over the batches behind
- * it, verifying each. What it finds wrong is one of three things:
+ * Scans the keys backwards to the last intact segment end, then replays and verifies the batches after it. Problems
+ * fall into three cases:
  *
- *   | found                                   | where                    | then                 |
- *   |-----------------------------------------|--------------------------|----------------------|
- *   | a damaged batch, the last of all        | not known to be synced   | torn tail: cut       |
- *   | a gap                                   | not known to be synced   | lost writes: cut     |
- *   | any of these, or anything else          | anywhere else            | CorruptEntry: thrown |
+ *   | found                                   | where                    | action                 |
+ *   |-----------------------------------------|--------------------------|------------------------|
+ *   | a corrupt last batch                    | not known to be synced   | torn tail: truncate    |
+ *   | a gap                                   | not known to be synced   | lost writes: truncate  |
+ *   | either of these, or anything else       | anywhere else            | throw CorruptEntry     |
  *
- * "Known to be synced" is everything below the last segment end and below the last batch whose kind
- * says that all before it was synced. Cutting loses only what no flush policy had covered.
- * Steps and reasons: docs/protocols/partition-log.md, section 5.
+ * "Known to be synced" is everything below the last segment end, and everything below the last batch whose kind says
+ * that all earlier data was synced. Truncation loses only data that the flush policy had not yet covered.
+ * For the steps and rationale, see docs/protocols/partition-log.md, section 5.
  */
 import type { Entry, KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
 import { encodeKey, keyAt, keyBehindSegmentEnd } from './keys.js';
@@ -26,7 +26,7 @@ import type { StoredBatch } from './stored-batches.js';
 
 export interface Recovered {
   readonly state: LogState;
-  /** What was cut off, for the operator to read. */
+  /** Where and why the log was truncated, for the operator. */
   readonly cut: { readonly offset: number; readonly why: string } | undefined;
   /** Segment ends that were damaged and have been derived again from the batches. */
   readonly damagedSegmentEnds: readonly number[];
@@ -34,7 +34,7 @@ export interface Recovered {
 }
 
 export interface RecoveryOptions {
-  /** The checkpointed log start offset; 0 without. */
+  /** The checkpointed log start offset, or 0 if there is none. */
   readonly logStartOffset: number;
   readonly now: number;
 }
@@ -74,7 +74,7 @@ export async function verifyLastSegment(store: KeyValueStore, storedFrom: number
   throw new CorruptEntry(reaches, `no batch is stored there, but its segment ends at ${segment.endOffset}`);
 }
 
-/** Without its value. */
+/** The last entry in the range, without its value. */
 async function entryBefore(store: KeyValueStore, range: KeyRange): Promise<Entry | undefined> {
   return (await store.readChunk({ ...range, reverse: true, keysOnly: true, limit: 1, chunkBytes: 1 })).entries[0];
 }
@@ -83,7 +83,7 @@ interface Tail {
   readonly segmentEnd: { readonly offset: number; readonly end: SegmentEnd } | undefined;
   /** Everything below was synced before the process last died. */
   readonly syncedTo: number;
-  /** Base offset of the last batch of all; -1 without. */
+  /** The base offset of the log's last batch, or -1 if there is none. */
   readonly lastBatch: number;
   readonly damaged: readonly number[];
 }
@@ -102,7 +102,7 @@ async function surveyTail(store: KeyValueStore): Promise<Tail> {
         if (end !== undefined) {
           return { segmentEnd: { offset, end }, syncedTo: Math.max(syncedTo, offset), lastBatch, damaged };
         }
-        // It was written once everything before it was synced, whatever has become of its content.
+        // Even a corrupt segment end proves that everything before it was synced.
         syncedTo = Math.max(syncedTo, offset);
         damaged.unshift(offset);
       } else {
@@ -120,7 +120,7 @@ async function lowestOffset(store: KeyValueStore): Promise<number> {
   return entry === undefined ? 0 : keyOf(entry).offset;
 }
 
-/** Applies the batches behind the last segment end to the state. */
+/** Applies the batches after the last segment end to the state. */
 class Replay {
   batches = 0;
 
@@ -130,7 +130,7 @@ class Replay {
     private readonly now: number,
   ) {}
 
-  /** Stops early with what is to be cut. */
+  /** Returns the truncation point if the replay has to stop early. */
   async run(store: KeyValueStore, start: number): Promise<Recovered['cut']> {
     for await (const { kind, offset, entry } of storedEntries(store, { from: start, chunkBytes: CHUNK_BYTES })) {
       if (kind === 'segmentEnd') {
@@ -143,7 +143,7 @@ class Replay {
     return undefined;
   }
 
-  /** A damaged segment end: the same follows from the batches. */
+  /** Rebuilds a corrupt segment end from the batches. */
   #derive(offset: number): void {
     if (offset !== this.state.logEndOffset) {
       throw new CorruptEntry(
@@ -188,9 +188,8 @@ class Replay {
 const DELETIONS_IN_ONE_WRITE = 10_000;
 
 /**
- * Deletes every batch from the offset on, and what comes behind it; a segment end at the offset
- * stays. From the end backwards and synced step by step: whenever the machine dies, what is left is
- * a log without a hole.
+ * Deletes everything from the offset on, except a segment end at the offset itself. Works backwards from the end and
+ * syncs each step, so a crash at any point leaves a log without gaps.
  */
 export async function deleteFrom(
   store: KeyValueStore,

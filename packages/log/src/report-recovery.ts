@@ -1,14 +1,14 @@
-/** Tells the operator what recovery found. */
+/** Logs the results of recovery for the operator. */
 import type { Clock, Logger } from '@barnabas/common';
 import type { Recovered } from './recovery.js';
 import { nameOf } from './storage-errors.js';
 import type { TopicPartition } from './types.js';
 
-/** What the checkpoint has of a log. */
+/** A log's checkpointed offsets. */
 export interface Checkpointed {
   readonly highWatermark: number;
   readonly logStartOffset: number;
-  /** Batches below are in the remote store alone. */
+  /** Batches below this offset exist only in remote storage. */
   readonly localStartOffset?: number;
 }
 

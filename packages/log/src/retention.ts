@@ -12,7 +12,7 @@ import type { LogConfig } from './log-config.js';
 import { firstWriteMs, lastWriteMs } from './segments.js';
 import type { ActiveSegment, SegmentSummary } from './segments.js';
 
-/** Of the local keys: what retention.ms and retention.bytes say. */
+/** The value of a local.retention.* key that means "use retention.ms or retention.bytes". */
 const AS_RETENTION = -2;
 
 export interface RetentionView {
@@ -28,24 +28,26 @@ export interface RetentionInput {
   readonly isFollower?: boolean;
 }
 
-/** What was found in a segment whose largest timestamp lies ahead. */
+/** The result of scanning a segment whose largest timestamp is in the future. */
 export interface SegmentContent {
   /** The largest timestamp of a record. */
   readonly latestMs: number;
-  /** Until when a record waits there; -1: none does. */
+  /** The latest retention deadline of a delayed record, or -1 if there is none. */
   readonly keptUntilMs: number;
 }
 
 export interface Retained {
-  /** Where the log starts once everything that may go has gone. */
+  /** The log start offset after deleting everything that retention allows. */
   readonly startOffset: number;
-  /** Behind the start, segments that end up to here have only records that wait; the start, if there are none. */
+  /**
+   * From the start to this offset, only delayed records must be kept. Equals the start if there are no such segments.
+   */
   readonly sieveTo: number;
-  /** Must be looked at before more can be said. */
+  /** A segment that must be scanned before retention can proceed. */
   readonly unknown: SegmentSummary | undefined;
 }
 
-/** `contentOf`: undefined where the segment was not looked at. */
+/** `contentOf` returns undefined for a segment that has not been scanned. */
 export function retainedFrom(
   view: RetentionView,
   config: LogConfig,
@@ -90,7 +92,7 @@ export function isEmptied({ firstTimestamp, maxTimestamp, recordCount = 0 }: Seg
   return firstTimestamp !== -1 && maxTimestamp === -1 && recordCount === 0;
 }
 
-/** Where the batches on this disk begin once those have gone that are in a remote store too. */
+/** The local log start offset after local retention has deleted segments that are also in remote storage. */
 export function localRetainedFrom(
   closed: readonly SegmentSummary[],
   localBytes: number,
@@ -113,7 +115,7 @@ export function localRetainedFrom(
   return start;
 }
 
-/** Whether the active segment is to be closed, because it is old or so that it may go as a whole. */
+/** Whether to close the active segment, because it is old or so that retention can delete it. */
 export function isDueToClose(active: ActiveSegment, config: LogConfig, input: RetentionInput): boolean {
   if (active.isEmpty) return false;
   const { now, highWatermark } = input;

@@ -1,7 +1,8 @@
 /**
- * Reads what segment ends say of closed segments. A damaged segment end is no loss: the same is derived from batches.
+ * Loads the summaries of closed segments from segment ends. A corrupt segment end is rebuilt from the batches.
  *
- * Closed segments are found from the last segment end backwards. Each lists up to 128 segments, so few are read.
+ * Segments are found by walking backwards from the last segment end. Each lists up to 128 segments, so few reads are
+ * needed.
  */
 import type { KeyValueStore } from '@barnabas/store';
 import { keyAt } from './keys.js';
@@ -36,8 +37,8 @@ export async function loadSegments(
 }
 
 /**
- * Aborted transactions whose markers are in the segment that ends at the offset. Where that has to be derived, those of
- * earlier segments may be among them.
+ * Loads the aborted transactions whose markers are in the segment that ends at the offset. If the list has to be
+ * rebuilt, it may include transactions of earlier segments.
  */
 export async function loadAborted(
   store: KeyValueStore,
@@ -64,7 +65,7 @@ async function segmentEndAt(store: KeyValueStore, offset: number): Promise<Segme
   return bytes === undefined ? undefined : decodeSegmentEnd(bytes);
 }
 
-/** The segment that ends at the offset, from its batches. */
+/** Rebuilds the summary of the segment that ends at the offset from its batches. */
 async function summarise(store: KeyValueStore, endOffset: number, firstOffset: number): Promise<SegmentSummary> {
   const segment = new ActiveSegment(await segmentStart(store, endOffset, firstOffset));
   for await (const { kind, offset, entry } of storedEntries(store, {

@@ -1,8 +1,8 @@
 /**
- * The bytes of a segment end: what is known at an offset without reading the batches before it.
- * Pure. Byte table: docs/protocols/partition-log.md, section 3.
+ * Encodes and decodes a segment end: a snapshot of the log's state at an offset, which avoids reading the earlier
+ * batches. Pure. For the byte layout, see docs/protocols/partition-log.md, section 3.
  *
- * All of it is derived from batches, so a damaged one is no loss: recovery reads further back.
+ * Its content is derived from batches, so corruption loses nothing: recovery just starts further back.
  */
 import { crc32c } from '@barnabas/protocol';
 import type { EpochStart } from './types.js';
@@ -12,23 +12,23 @@ import type { SegmentSummary, TimeIndexEntry } from './segments.js';
 
 export interface SegmentEnd {
   /**
-   * This segment last, before it up to SUMMARIES - 1 older ones, so that opening a log of many
-   * segments reads few segment ends. Empty where a log was made to begin at this offset.
+   * Up to SUMMARIES - 1 older segments followed by this one, so that opening a log with many segments reads few segment
+   * ends. Empty if the log was restarted at this offset.
    */
   readonly segments: readonly SegmentSummary[];
-  /** Of this segment. */
+  /** This segment's time index. */
   readonly timeIndex: readonly TimeIndexEntry[];
   readonly epochs: readonly EpochStart[];
   readonly producers: readonly ProducerEntry[];
-  /** Absent where there is nothing open, and nothing aborted in any segment. */
+  /** Absent if no transaction is open and no segment has an aborted one. */
   readonly transactions?: TransactionsAtEnd;
 }
 
-/** Segments that one segment end lists. */
+/** The maximum number of segments that one segment end lists. */
 export const SUMMARIES = 128;
 
 const VERSION = 1;
-/** With transactions behind the rest. */
+/** This version appends the transaction state. */
 const VERSION_WITH_TRANSACTIONS = 2;
 const CRC_AT = 1;
 const BODY_AT = 5;
@@ -186,7 +186,7 @@ class ByteWriter {
   }
 }
 
-/** The CRC was right, so lengths are too: reading too far is a fault, and Buffer throws. */
+/** The CRC has been verified, so the lengths are trusted. Reading past the end is a bug, and Buffer throws. */
 class ByteReader {
   constructor(
     private readonly bytes: Buffer,

@@ -1,34 +1,34 @@
 /**
- * The segments of a log: runs of batches that retention deletes whole and between whose ends recovery
- * has nothing to read. Pure. A segment is no file; it is closed by a segment end among the keys.
+ * A log's segments: runs of batches that retention deletes as a unit, and that recovery need not read once they are
+ * closed. Pure. A segment is not a file: it is delimited by a segment end entry in the database.
  *
- * Invariants: segments are contiguous; a closed segment is not empty; the last one is active.
+ * Invariants: segments are contiguous; a closed segment is not empty; the last segment is the active one.
  */
 import { assert } from '@barnabas/common';
 import type { BatchHeader } from '@barnabas/protocol';
 
 /**
- * A segment is closed at this size even where segment.bytes is larger (Kafka's default is 1 GiB):
- * recovery after a crash reads the active segment, and retention is as exact as segments are small.
- * 64 MiB are checked in well under a second, and a segment end of a few hundred bytes costs nothing beside it.
+ * A segment is closed at this size even if segment.bytes is larger (Kafka's default is 1 GiB). Crash recovery reads the
+ * active segment, and smaller segments make retention more precise. Verifying 64 MiB takes well under a second, and a
+ * segment end of a few hundred bytes is negligible in comparison.
  */
 export const MAX_SEGMENT_BYTES = 64 * 1024 * 1024;
 
-/** And at this many batches, for logs of tiny ones: recovery time goes by batches there. */
+/** A segment is also closed at this many batches, because with tiny batches their count dominates recovery time. */
 export const MAX_SEGMENT_BATCHES = 65_536;
 
-/** Records that are written together have timestamps no further apart. */
+/** The maximum expected spread between the timestamps of records that are written together. */
 const MAX_SPREAD_MS = 1_000;
 
 export interface SegmentSummary {
   readonly baseOffset: number;
   readonly endOffset: number;
   readonly sizeInBytes: number;
-  /** When its first batch that has a timestamp was written, -1 without: what segment.ms counts from. */
+  /** The write time of the first batch with a timestamp, or -1 if there is none. segment.ms counts from here. */
   readonly firstTimestamp: number;
   /**
-   * -1 when no record has one; control batches do not count. Where a record waits for its time, until when it is kept:
-   * keptUntilMs of @barnabas/protocol.
+   * The largest timestamp, excluding control batches, or -1 if no record has one. For a delayed record this is its
+   * retention deadline: see keptUntilMs in @barnabas/protocol.
    */
   readonly maxTimestamp: number;
   /** Base offset of the first batch that holds maxTimestamp; baseOffset when there is none. */
@@ -58,7 +58,7 @@ export function firstWriteMs(segment: Pick<SegmentSummary, 'firstTimestamp' | 'f
   return firstTimestamp === -1 ? firstAppendMs : Math.min(firstTimestamp, firstAppendMs);
 }
 
-/** The largest timestamp of a batch, or the first where one of its records waits: that says more than when it was written. */
+/** A batch's write time: its largest timestamp or, if that may be a delayed record's deadline, its first. */
 function writtenMs({ timestampType, baseTimestamp, maxTimestamp }: BatchHeader): number {
   const mayWait = timestampType === 'CreateTime' && maxTimestamp - baseTimestamp > MAX_SPREAD_MS;
   return mayWait && baseTimestamp !== -1 ? baseTimestamp : maxTimestamp;
@@ -68,7 +68,7 @@ export class ActiveSegment {
   sizeInBytes = 0;
   batches = 0;
   firstTimestamp = -1;
-  /** When its last batches were written: not later than maxTimestamp. */
+  /** The latest write time of a batch. Never later than maxTimestamp. */
   writtenMs = -1;
   maxTimestamp = -1;
   maxTimestampBatch: number;
@@ -156,7 +156,7 @@ export class Segments {
     return dropped;
   }
 
-  /** A closed segment has lost records; where it begins and ends does not change. */
+  /** Replaces the summary of a closed segment that lost records. Its offset range is unchanged. */
   replace(before: SegmentSummary, after: SegmentSummary): void {
     const index = this.#closed.findIndex(({ baseOffset }) => baseOffset === before.baseOffset);
     const known = this.#closed[index];
@@ -199,15 +199,15 @@ export interface TimeIndexEntry {
   readonly baseOffset: number;
 }
 
-/** Kafka's index.interval.bytes is 4 KiB; a search reads this much of one segment at most, from memory mostly. */
+/** Kafka's index.interval.bytes is 4 KiB. A search reads at most this much of a segment, mostly from memory. */
 const INTERVAL_BYTES = 1024 * 1024;
 
 /**
  * A sparse index from timestamps to batches within one segment (Kafka's time index). Pure.
  *
- * An entry (t, b) says: the batch at b was the first to bring a timestamp t larger than every one
- * before. So a search for the first record at or after some time may begin at the last entry that
- * is earlier: everything before it is earlier too.
+ * An entry (t, b) means that the batch at offset b raised the segment's largest timestamp to t. A search for the first
+ * record at or after a given time can start at the last entry with an earlier timestamp, because all records before
+ * that entry are earlier too.
  */
 export class TimeIndex {
   readonly #entries: TimeIndexEntry[] = [];
@@ -217,7 +217,7 @@ export class TimeIndex {
     return this.#entries;
   }
 
-  /** A batch raised the segment's largest timestamp; `position` is the segment's size with it. */
+  /** Called when a batch raises the segment's largest timestamp. `position` is the segment's size including it. */
   offer(timestamp: number, baseOffset: number, position: number): void {
     if (this.#entries.length > 0 && position - this.#lastPosition < INTERVAL_BYTES) return;
     this.#entries.push({ timestamp, baseOffset });

@@ -1,4 +1,4 @@
-/** Why a log goes, or is, offline. All are KAFKA_STORAGE_ERROR, name the partition and say what to do. */
+/** The errors of an offline log. Each is a KAFKA_STORAGE_ERROR that names the partition and the remedy. */
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyRange, Neighbours } from '@barnabas/store';
@@ -13,17 +13,17 @@ const REPLACE_IT =
   'let it be fetched again from a replica in sync, restore the directory, or accept the loss ("barnabas leader-election --type unclean")';
 const WHAT_TO_DO = `nothing of this replica is served until its copy is replaced: ${REPLACE_IT}`;
 
-/** What validation found wrong with a batch from disk. */
+/** Describes the validation failure of a stored batch. */
 export function damagedBatch({ message }: BarnabasError): string {
   return `the stored batch is damaged (${message})`;
 }
 
-/** The same for one who reads the directory without a broker. */
+/** Like `damagedBatch`, for tools that read the directory without a broker. */
 export function damagedBatchOffline(error: BarnabasError): string {
   return `${damagedBatch(error)}; the copy of this replica must be replaced: ${REPLACE_IT}`;
 }
 
-/** What is on disk is not what was written. */
+/** The data on disk differs from what was written. */
 export function corruptLog(log: TopicPartition, offset: number, why: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
@@ -53,7 +53,7 @@ function damagedDatabase(log: TopicPartition, error: StoreError): BarnabasError 
   );
 }
 
-/** Offsets between what was written before and behind the damage; `to` is exclusive. */
+/** The offsets between the entries written before and after the corruption. `to` is exclusive. */
 function lossBetween({ before, after }: Neighbours): { readonly from?: number; readonly to?: number } {
   const first = before && decodeKey(before.key);
   const next = after && decodeKey(after.key);
@@ -72,7 +72,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   'no-resources': 'the broker reopens it automatically',
 };
 
-/** The disk refused. */
+/** A disk operation failed. */
 export function failedStorage(log: TopicPartition, error: unknown): BarnabasError {
   if (error instanceof BarnabasError && error.errorName === 'KAFKA_STORAGE_ERROR') return error;
   if (error instanceof StoreError && error.kind === 'corrupt') return damagedDatabase(log, error);
@@ -96,7 +96,7 @@ export function closedLog(log: TopicPartition): BarnabasError {
   );
 }
 
-/** Its move to another directory has failed where it counts: what that directory has may be the log from the next start on. */
+/** A move failed at its commit point, so the target directory may own the log after the next startup. */
 export function undecidedLog(log: TopicPartition): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',

@@ -1,7 +1,6 @@
 /**
- * Reads batches from a partition's database and trusts none of them: CRC, size, place and order are
- * checked for everything that leaves here. What is wrong is thrown as a CorruptEntry that names the
- * offset; nothing is skipped.
+ * Reads batches from a partition's database and verifies the CRC, size, offset and order of each. Any problem is thrown
+ * as a CorruptEntry with the offset, and nothing is skipped.
  */
 import { assert } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
@@ -14,7 +13,7 @@ import type { ReadRequest, ReadResult } from './types.js';
 
 const SCAN_CHUNK_BYTES = 4 * 1024 * 1024;
 
-/** Found on disk: something else than was written. */
+/** The data on disk differs from what was written. */
 export class CorruptEntry extends Error {
   override readonly name = 'CorruptEntry';
   constructor(
@@ -60,7 +59,7 @@ function verified(value: Buffer, offset: number): BatchHeader {
   }
 }
 
-/** Batches of the range in order, verified and contiguous, with the segment ends among them. */
+/** Yields the stored entries of the range in order: batches and segment ends. */
 export async function* storedEntries(
   store: KeyValueStore,
   range: { readonly from: number; readonly to?: number; readonly chunkBytes: number },
@@ -71,7 +70,7 @@ export async function* storedEntries(
   }
 }
 
-/** The batch that holds the offset, where it does not begin there. */
+/** The batch that contains the offset but starts before it. */
 async function batchAround(store: KeyValueStore, offset: number): Promise<StoredBatch | undefined> {
   const { entries } = await store.readChunk({ lt: keyAt(offset), reverse: true, limit: 1, chunkBytes: 1 });
   const [entry] = entries;
@@ -83,8 +82,8 @@ async function batchAround(store: KeyValueStore, offset: number): Promise<Stored
 }
 
 /**
- * Reads from the batch that holds the offset on. The caller knows that the log has the offset, so
- * not finding it is corruption too.
+ * Reads batches starting with the one that contains the offset. The caller knows that the offset is in the log, so a
+ * missing batch is corruption too.
  */
 export async function readBatches(store: KeyValueStore, request: ReadRequest): Promise<ReadResult> {
   const { offset, maxBytes, maxOffset } = request;
@@ -104,7 +103,7 @@ export async function readBatches(store: KeyValueStore, request: ReadRequest): P
   return selection.result();
 }
 
-/** What a request may have of the batches offered to it, in order. */
+/** Collects batches in order, within a request's limits. */
 class Selection {
   readonly #batches: Buffer[] = [];
   #bytes = 0;

@@ -1,9 +1,9 @@
 /**
- * All logs of one broker in one directory.
+ * Manages a broker's logs in one directory.
  *
- * Owns: which logs are open, their directories' life (made, deleted, swept), the checkpoint database
- * and with it the lock on the directory, and what logs share: open databases and the tail cache.
- * Does not decide which logs should exist: the broker compares storedLogs() with its metadata.
+ * Owns the set of open logs, the lifecycle of their directories (creation, deletion and cleanup), the checkpoint
+ * database that locks the directory, and the shared resources: the database pool and the tail cache. It does not decide
+ * which logs should exist: the broker compares storedLogs() with its metadata.
  */
 import { ConcurrencyLimit } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
@@ -50,8 +50,8 @@ import type {
 } from './types.js';
 
 /**
- * Opens a log directory for one broker. Throws INCONSISTENT_CLUSTER_ID when it belongs to another
- * node, KAFKA_STORAGE_ERROR when another process uses it or the disk refuses.
+ * Opens a broker's log directory. Throws INCONSISTENT_CLUSTER_ID if it belongs to another node, and KAFKA_STORAGE_ERROR
+ * if another process is using it or the disk fails.
  */
 export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
   return openDirectory(options);
@@ -80,8 +80,8 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
 }
 
 /**
- * The room of a segment is freed as a whole. Where compaction leaves some of it, that is copied first, which has to fit
- * into the twentieth of the disk that brokers hold back.
+ * A segment's space is freed as a whole. If compaction keeps part of it, that part is copied first, and the copy must
+ * fit in the 5% of the disk that brokers reserve.
  */
 const SEGMENTS_OF_DISK = 40;
 const MIN_SEGMENT_BYTES = 1024 * 1024;
@@ -93,7 +93,7 @@ const MAX_CONCURRENT_RECOVERIES = 8;
 
 const DAY_MS = 24 * 3_600_000;
 
-/** A log that was put aside. */
+/** A stray log, which is set aside for later deletion. */
 interface Stray {
   readonly topicId: string;
   readonly partition: number;
@@ -110,23 +110,23 @@ export class StoredLogManager implements LogManager {
   readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
   readonly #metrics: LogMetrics;
   readonly #logs = new Map<string, StoredPartitionLog>();
-  /** Of open logs. */
+  /** The directories of the open logs. */
   readonly #homes = new Map<string, LogHome<StoredLogManager>>();
   /** Logs that are being copied here from another directory. */
   readonly #arriving = new Set<string>();
-  /** Logs that another directory may have from the next start on: until then nothing is read or written here. */
+  /** Logs that another directory may own after the next startup. Until then they are neither read nor written here. */
   readonly #undecided = new Set<string>();
-  /** Opens, closes and deletions on their way, by log: each waits for the one before. */
+  /** The pending open, close or delete of each log. Each operation waits for the previous one. */
   readonly #changing = new Map<string, Promise<unknown>>();
   readonly #deletions = new Set<Timer>();
-  /** Databases of key indexes, by location: those that are there, or may be. */
+  /** The locations of the key index databases that exist or may exist. */
   readonly #keyIndexes = new Set<string>();
-  /** Where logs are that were put aside, by log. */
+  /** The locations of stray logs, by log. */
   readonly #strays = new Map<string, Set<string>>();
   #checkpointTimer: Timer | undefined;
   #checkpointing: Promise<void> = Promise.resolve();
   #closed = false;
-  /** Some log has gone offline since the start: what it had not synced may be lost. */
+  /** Whether any log has gone offline since startup, and so may have lost unsynced writes. */
   #hasFailed = false;
 
   constructor(
@@ -206,7 +206,7 @@ export class StoredLogManager implements LogManager {
     }
   }
 
-  /** What concerns its directory goes to the one that it is in at that time. */
+  /** Builds a log's environment, which routes each operation to the log's current directory. */
   #environmentOf(partition: TopicPartition, home: LogHome<StoredLogManager>): LogEnvironment {
     const { topicId, partition: number } = partition;
     const name = directoryName(partition);
@@ -278,7 +278,7 @@ export class StoredLogManager implements LogManager {
     });
   }
 
-  /** A log that is deleted need not get its records from the journal, and a damaged one could not. */
+  /** Discards a deleted log's journal records. Replaying them is unnecessary, and impossible if the log is corrupt. */
   async #discardJournaled(log: TopicPartition, location: string): Promise<void> {
     await this.journaled?.stores.discard(location).catch((error: unknown) => {
       throw failedStorage(log, error);
@@ -303,19 +303,19 @@ export class StoredLogManager implements LogManager {
       if (parsed === undefined || parsed.isDeleted || parsed.strayUntil !== undefined) continue;
       const { topicId, partition } = parsed;
       if (this.#arriving.has(idOf(parsed))) continue;
-      // The directory may have only the beginning of a long name.
+      // The directory name may contain only a prefix of a long topic name.
       const topic = this.log(topicId, partition)?.topic ?? parsed.topic;
       found.push({ topic, topicId, partition, directory: this.#location(name) });
     }
     return found;
   }
 
-  /** Logs that are put aside here, by topic id and partition. */
+  /** The stray logs in this directory, by topic id and partition. */
   strays(): readonly string[] {
     return [...this.#strays.keys()];
   }
 
-  /** Its logs, those that are copied here too, with what they take of the disk. */
+  /** Lists this directory's logs and their disk usage, including logs that are being copied here. */
   async describeDirectory(topicIds?: ReadonlySet<string>): Promise<LogDirectory> {
     const { directory } = this;
     const logs: DescribedLog[] = [];
@@ -351,21 +351,21 @@ export class StoredLogManager implements LogManager {
     if (directory !== this.directory) throw noSuchDirectory(directory, this.directory);
   }
 
-  // --- a log moves to another directory: log-moves.ts has the order ---
+  // --- Moving a log to another directory. See log-moves.ts for the order of the steps. ---
 
   async beginArrival({ topicId, partition }: TopicPartition): Promise<void> {
     this.#arriving.add(idOf({ topicId, partition }));
     await this.checkpoints.beginArrival(topicId, partition);
   }
 
-  /** The log stays where it was. */
+  /** Cancels a move to this directory. The log stays in its source directory. */
   async dropArrival(log: TopicPartition): Promise<void> {
     await this.removeOld(log);
     await this.checkpoints.endArrival(log.topicId, log.partition);
     this.#arriving.delete(idOf(log));
   }
 
-  /** What is here of a log that is in another directory. */
+  /** Removes this directory's copy of a log that is in another directory. */
   async removeOld(log: TopicPartition): Promise<void> {
     for (const name of [directoryName(log), keyIndexName(log)]) {
       this.#keyIndexes.delete(this.#location(name));
@@ -374,7 +374,7 @@ export class StoredLogManager implements LogManager {
     await this.checkpoints.forget(log.topicId, log.partition);
   }
 
-  /** Copies what another directory does not have yet of a log; returns how many bytes that were. */
+  /** Copies the parts of a log that the other directory lacks, and returns the number of bytes copied. */
   async copyTo(other: StoredLogManager, log: TopicPartition, signal: AbortSignal): Promise<number> {
     const names = [directoryName(log), keyIndexName(log)];
     const present = (await this.factory.list(this.directory)).filter((name) => names.includes(name));
@@ -400,14 +400,14 @@ export class StoredLogManager implements LogManager {
           await this.copyTo(other, log, signal);
           if (open !== undefined) await this.#writeCheckpoints([open], true);
         } catch (error) {
-          // The log is as usable as before.
+          // The log remains usable.
           failure = { error };
           return this;
         }
         try {
           await other.checkpoints.arrived(log.topicId, log.partition, this.checkpoints);
         } catch (error) {
-          // It may be on the disk all the same.
+          // The write may have reached the disk despite the error.
           this.#undecided.add(id);
           throw error;
         }
@@ -426,7 +426,7 @@ export class StoredLogManager implements LogManager {
     });
   }
 
-  /** Copies that a crash has left unfinished. */
+  /** Removes copies that a crash left incomplete. */
   async sweepArrivals(): Promise<void> {
     const unfinished = (await this.checkpoints.readArrivals()).filter(({ isWhole }) => !isWhole);
     for (const arrival of unfinished) {
@@ -480,7 +480,7 @@ export class StoredLogManager implements LogManager {
     if (failed !== undefined) throw failed.reason;
   }
 
-  /** Files of logs that were deleted before the last stop go now; those of logs put aside when their time has come. */
+  /** Removes the files of logs deleted before the last shutdown, and schedules the removal of stray logs. */
   async sweepDeleted(): Promise<void> {
     const names = await this.factory.list(this.directory);
     for (const name of names) {
@@ -496,7 +496,7 @@ export class StoredLogManager implements LogManager {
     }
   }
 
-  /** The partition is wanted again: it gets what was put aside, the newest if there are several. */
+  /** Restores a stray log whose partition is needed again, choosing the newest if there are several. */
   async #takeBack(partition: TopicPartition): Promise<void> {
     const location = this.#location(directoryName(partition));
     const names = this.#strays.get(idOf(partition));
@@ -514,7 +514,7 @@ export class StoredLogManager implements LogManager {
     });
   }
 
-  /** Fills what is missing of a log, so that the rest can be opened. */
+  /** Fills the gaps in a log, so that the remaining records can be opened. */
   async #mend(partition: TopicPartition, committedTo: number, localStartOffset: number): Promise<void> {
     const location = this.#location(directoryName(partition));
     try {
@@ -540,7 +540,7 @@ export class StoredLogManager implements LogManager {
       await log.close();
       await this.#writeCheckpoints([log], true);
     } finally {
-      // Also where the disk refuses: the next openLog() must not return this closed log.
+      // Even after a disk error, the next openLog() must not return this closed log.
       this.#forget(log);
       await this.#stores.close(this.#location(directoryName(log)));
       await this.#stores.close(this.#location(keyIndexName(log)));
@@ -574,7 +574,7 @@ export class StoredLogManager implements LogManager {
       partition: log.partition,
       checkpoint: { highWatermark: log.highWatermark, logStartOffset: log.logStartOffset },
     }));
-    // One after the other, so that an older picture never overwrites a newer one.
+    // Serialize the writes, so that older offsets never overwrite newer ones.
     const writing = this.#checkpointing.then(() => this.checkpoints.write(entries, { sync }));
     this.#checkpointing = writing.catch(() => undefined);
     return writing;
@@ -606,7 +606,7 @@ export class StoredLogManager implements LogManager {
     this.#deletions.add(timer);
   }
 
-  /** A timer waits for a day at most: the clock may be set meanwhile, and longer ones do not exist. */
+  /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
   #removeStray(stray: Stray): void {
     const id = idOf(stray);
     const names = this.#strays.get(id) ?? new Set<string>();
@@ -686,16 +686,13 @@ function idOf({ topicId, partition }: Of): string {
   return `${topicId}/${partition}`;
 }
 
-/**
- * The directory that an open log is in. While the log moves to another one, work on its databases waits until they are
- * there.
- */
+/** The current directory of an open log. During a move, work on the log's databases waits until the move ends. */
 class LogHome<Directory> {
   #moving: Promise<void> | undefined;
 
   constructor(private directory: Directory) {}
 
-  /** Where the log is, or was before the move that is under way. */
+  /** The log's directory or, during a move, the source directory. */
   get current(): Directory {
     return this.directory;
   }
@@ -704,7 +701,7 @@ class LogHome<Directory> {
     return this.#moving === undefined ? work(this.directory) : this.#moving.then(() => work(this.directory));
   }
 
-  /** What `move` resolves with is the directory from then on; if it fails, the log stays where it was. */
+  /** Switches to the directory that `move` resolves with. If `move` fails, the log stays where it was. */
   async move(move: () => Promise<Directory>): Promise<void> {
     const moved = Promise.resolve().then(async () => {
       this.directory = await move();

@@ -1,14 +1,14 @@
 /**
- * A partition log over one database: puts the parts together and owns none of their rules.
+ * A partition log stored in one database. This class wires together the following parts, which own the logic:
  *
- *   append-plan    what may be appended        log-state      what is known of it afterwards
- *   log-writer     how it gets to disk         log-reader     how it comes back
- *   recovery       what a database is worth    log-start      what goes at its beginning
- *   log-health     whether it may be used      compaction/    what later records supersede
- *   key-index/     where records of keys are    tier/          what is in a remote store
+ *   append-plan    validates appends           log-state      tracks the in-memory state
+ *   log-writer     writes to disk              log-reader     reads batches
+ *   recovery       rebuilds the state          log-start      deletes the oldest data
+ *   log-health     takes the log offline       compaction/    removes superseded records
+ *   key-index/     maps keys to offsets        tier/          handles tiered storage
  *
- * Invariants: L1 to L8 of docs/protocols/partition-log.md. Changes of the log's shape (truncation,
- * retention, closing, verification) run one at a time; appends and reads need no turn.
+ * Invariants: L1 to L8 of docs/protocols/partition-log.md. Structural changes (truncation, retention, closing and
+ * verification) run one at a time. Appends and reads do not wait for them.
  */
 import { assert, EventQueue } from '@barnabas/common';
 import type { Clock, Logger, Timers } from '@barnabas/common';
@@ -78,19 +78,19 @@ export interface LogEnvironment {
   readonly store: StoreHandle;
   readonly tail: LogTail;
   readonly keyIndex: KeyIndexStore;
-  /** Puts the log start offset on disk, so that deleted records do not come back. */
+  /** Persists the log start offset, so that deleted records do not reappear. */
   readonly persistLogStart: () => Promise<void>;
-  /** Puts on disk how far the log is compacted. */
+  /** Persists the compaction progress. */
   readonly persistCleaner: (checkpoint: CleanerCheckpoint) => Promise<void>;
-  /** Where older segments go; undefined where the broker has no such store. */
+  /** The remote storage for older segments, or undefined if the broker has none. */
   readonly remote: RemoteSegments | undefined;
-  /** Puts on disk where the batches on this disk begin. */
+  /** Persists the local log start offset. */
   readonly persistLocalStart: (offset: number) => Promise<void>;
   readonly mayUseValueFiles: () => boolean;
   readonly onOffline: (log: PartitionLog, error: BarnabasError) => void;
 }
 
-/** Stands at the start of a log that was emptied: no segments, epochs or producers of before are known. */
+/** The first entry of an emptied log. It has no segments, epochs or producers. */
 const EMPTY_SEGMENT_END = encodeSegmentEnd({ segments: [], timeIndex: [], epochs: [], producers: [] });
 
 export class StoredPartitionLog implements PartitionLog {
@@ -106,14 +106,14 @@ export class StoredPartitionLog implements PartitionLog {
   readonly #waiting: WaitingRecords;
   readonly tier: StoredLogTier;
   readonly #maintenance = new EventQueue();
-  /** Where the topic has key.index.enable. */
+  /** Set if the topic has key.index.enable. */
   #keys: LogKeys | undefined;
-  /** Indexes that begin and go, one after the other. */
+  /** Serializes the creation and removal of the key index. */
   #keysChanging: Promise<void> = Promise.resolve();
   #state: LogState;
   #highWatermark: number;
   #rolling: LogConfig;
-  /** Whether the last append was a leader's: only then does the tail stay in memory. */
+  /** Whether the last append was as leader. Only a leader keeps the tail in memory. */
   #isLeading = false;
 
   private constructor(
@@ -224,7 +224,7 @@ export class StoredPartitionLog implements PartitionLog {
     );
   }
 
-  /** Recovers the log. Throws KAFKA_STORAGE_ERROR, which says where, when its database is damaged. */
+  /** Recovers the log. Throws KAFKA_STORAGE_ERROR, with the location, if its database is corrupt. */
   static async open(
     partition: TopicPartition,
     config: LogConfig,
@@ -344,7 +344,7 @@ export class StoredPartitionLog implements PartitionLog {
       .catch((error: unknown) => this.#keysFailed(error));
   }
 
-  /** A small disk needs smaller segments: room is freed by whole ones. */
+  /** Uses smaller segments on a small disk, because space is freed only in whole segments. */
   #rollingOf(config: LogConfig): LogConfig {
     const { maxSegmentBytes = Infinity } = this.environment.limits;
     const rolling = rollingConfig(config, this);
@@ -443,16 +443,17 @@ export class StoredPartitionLog implements PartitionLog {
       const from = await this.#cutAt(store, offset);
       await this.#compaction.truncating(from);
       await this.#keys?.hold(from);
-      // The batch reaches below the log start: nothing is left, and the log start does not move down.
+      // If the batch starts below the log start, the log becomes empty and keeps its start offset.
       if (from < this.logStartOffset) await restartAt(store, this.logStartOffset, EMPTY_SEGMENT_END);
       else await deleteFrom(store, from);
-      // A cut within the active segment is the usual one after a failover, and must be fast. It frees little space.
+      // Truncation within the active segment is the usual case after a failover. It must be fast and frees little
+      // space.
       if (from < this.#state.segments.active.baseOffset)
         await store.compactRange({ gte: keyAt(Math.max(0, from - 1)) });
     });
   }
 
-  /** Where the batch begins that holds the offset; its segment, where that has left the disk. */
+  /** The start of the batch that contains the offset, or of its segment if that is only in remote storage. */
   #cutAt(store: KeyValueStore, offset: number): Promise<number> {
     if (offset >= this.tier.localStartOffset) return batchStart(store, offset);
     const segment = this.#state.segments.closed.find(({ endOffset }) => endOffset > offset);
@@ -556,26 +557,26 @@ export class StoredPartitionLog implements PartitionLog {
     this.#health.blameWrite(error);
   }
 
-  /** Runs `move`, which brings the databases to another place, while nothing changes the log's shape. */
+  /** Runs `move`, which relocates the databases, while no structural change is in progress. */
   relocate(move: () => Promise<void>): Promise<void> {
     return this.#maintain(move);
   }
 
-  /** Leaves nothing to recover: all on disk, behind a segment end. The database may be closed then. */
+  /** Flushes the log and writes a final segment end, so that no recovery is needed. The database can then be closed. */
   async close(): Promise<void> {
     if (this.offline === undefined && !this.#health.isClosed) {
       await this.#maintain(async () => {
         await this.#writer.flush();
         if (!this.#state.segments.active.isEmpty) await this.#closeSegment();
       }).catch((error: unknown) => {
-        // Whatever took the log offline was reported then.
+        // If the log is offline, the cause has already been reported.
         if (this.offline === undefined) throw error;
       });
     }
     await this.abandon();
   }
 
-  /** Stops without leaving anything in order, as before a deletion. Nothing uses the database afterwards. */
+  /** Stops without flushing, for example before a deletion. The database is not used afterwards. */
   async abandon(): Promise<void> {
     this.#writer.stop(this.#health.close());
     this.environment.tail.forget();
@@ -614,7 +615,7 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#writer.enqueue(this.logEndOffset, this.#encodedSegmentEnd(this.environment.clock.now()), []);
   }
 
-  /** Changes what the database holds, then recovers the state from it: nothing of the old state survives by accident. */
+  /** Modifies the database and then recovers the state from it, so that no stale state can survive. */
   #reshape(change: (store: KeyValueStore) => Promise<void>, newStart?: number): Promise<void> {
     return this.#maintain(async () => {
       await this.#writer.whileIdle(async () => {
@@ -676,7 +677,7 @@ export class StoredPartitionLog implements PartitionLog {
     });
   }
 
-  /** One at a time; a failure of the disk, or corruption, takes the log offline. */
+  /** Runs maintenance jobs one at a time. A disk failure or corruption takes the log offline. */
   async #maintain<T>(job: () => Promise<T>): Promise<T> {
     this.#health.mustBeUsable();
     try {

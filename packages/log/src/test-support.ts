@@ -1,4 +1,4 @@
-/** Builders and a small world for the tests of this package. Not exported from it. */
+/** Builders and a test environment for this package. Not exported. */
 import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BatchBuilder, buildTransactionMarker, decodeRecords } from '@barnabas/protocol';
@@ -71,7 +71,7 @@ export interface WorldOptions {
   readonly directory?: string;
   readonly limits?: Partial<LogLimits>;
   readonly logger?: Logger;
-  /** Where older segments go. */
+  /** The remote storage for older segments. */
   readonly objects?: ObjectStore;
 }
 
@@ -103,12 +103,12 @@ export class World {
       nodeId: owner.nodeId ?? 1,
       factory: this.options.factory ?? this.memory,
       ...(this.options.encrypt === undefined ? {} : { encrypt: this.options.encrypt }),
-      // What tests do to a log's own database would be mended from a journal.
+      // Disable the journal, which would repair the corruption that tests inject into a log's database.
       limits: { journalBytes: 0, minJournaledWrites: 1, ...this.options.limits },
       ...(this.options.objects === undefined
         ? {}
         : { remote: new RemoteStore({ objects: this.options.objects, clusterId: 'cluster-a', metrics: noMetrics }) }),
-      // Whatever a dead broker still says is not heard.
+      // Ignore callbacks from a crashed broker.
       onOffline: (_log, error) => life === this.#life && this.offline.push(error),
     });
     return this.#manager;
@@ -118,7 +118,7 @@ export class World {
     return (await this.manager()).openLog(partition, { ...DEFAULT_LOG_CONFIG, ...config });
   }
 
-  /** Stops in order. */
+  /** Shuts down cleanly. */
   async stop(cleanShutdownEpoch?: number): Promise<void> {
     await this.#manager?.close({ cleanShutdownEpoch });
     this.#manager = undefined;
@@ -149,12 +149,12 @@ export class World {
   }
 }
 
-/** Nothing stays in memory once it is written, so that every read is one from disk. */
+/** Disables the tail cache, so that every read of written data comes from disk. */
 export function worldWithoutMemory(): World {
   return new World({ limits: { tailCacheBytes: 0 } });
 }
 
-/** Lets what is due in this turn of the event loop happen. */
+/** Waits for the next event loop turn. */
 export function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,7 +1,7 @@
 /**
- * Finds records by timestamp: the segment by its summary, the place in it by its time index, the
- * batch by its header, the record by decoding that one batch; and the record at an offset, or the next
- * where compaction has left none. Control batches are passed over.
+ * Finds records by timestamp: the segment by its summary, the position by its time index, the batch by its header, and
+ * the record by decoding that one batch. Also finds the record at an offset, or the next one if compaction removed it.
+ * Control batches are skipped.
  */
 import { readBatchHeader, RecordReader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
@@ -19,7 +19,7 @@ export interface LookupSource {
 }
 
 const READ_BYTES = 1024 * 1024;
-/** The first batch has the record, but for what compaction and transactions leave behind. */
+/** A small read, because the record is in the first batch unless compaction or transactions left a gap. */
 const NEAR_READ_BYTES = 16 * 1024;
 
 /** The first record at or after the timestamp. */
@@ -52,7 +52,7 @@ export async function findMaxTimestamp(log: LookupSource): Promise<TimestampAndO
   const alive = log.segments.filter((segment) => segment.endOffset > log.logStartOffset && segment.maxTimestamp !== -1);
   let best: TimestampAndOffset | undefined;
   for (const segment of alive.sort((a, b) => b.maxTimestamp - a.maxTimestamp || a.baseOffset - b.baseOffset)) {
-    // A segment whose beginning is deleted can have less than its summary says, and one in which records wait.
+    // The summary may overstate the maximum if the segment is partly deleted or has delayed records.
     if (best !== undefined && best.timestamp >= segment.maxTimestamp) break;
     const found = await maxOfSegment(log, segment);
     if (found !== undefined && (best === undefined || found.timestamp > best.timestamp)) best = found;
@@ -64,7 +64,7 @@ async function maxOfSegment(log: LookupSource, segment: SegmentSummary): Promise
   if (segment.maxTimestampBatch >= log.logStartOffset) {
     const found = await scan(log, segment.maxTimestampBatch, segment.endOffset, segment.maxTimestamp);
     if (found !== undefined) return found;
-    // The summary tells until when a record is kept that waits for its time.
+    // The summary's timestamp is a delayed record's retention deadline, so scan the whole segment.
   }
   let best: TimestampAndOffset | undefined;
   for (let from = Math.max(segment.baseOffset, log.logStartOffset); ; ) {

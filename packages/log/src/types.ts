@@ -1,6 +1,6 @@
 /**
- * The partition log as brokers see it. Words are Kafka's; every …EndOffset is exclusive.
- * Layout, recovery and invariants: docs/protocols/partition-log.md.
+ * The partition log's interface to brokers. It uses Kafka's terms, and every …EndOffset is exclusive.
+ * For the layout, recovery and invariants, see docs/protocols/partition-log.md.
  */
 import type { Clock, Logger, Metrics, Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -12,7 +12,7 @@ import type { LogConfig } from './log-config.js';
 import type { RetentionInput } from './retention.js';
 import type { RemoteSegment, SegmentBuilder } from './tier/remote-segment.js';
 
-/** Names one replica on this broker for good; a topic made again under the same name has another id. */
+/** Permanently identifies a replica on this broker. A topic recreated under the same name has a different id. */
 export interface TopicPartition {
   readonly topic: string;
   /** Letters, digits, '-' and '_', 16 to 36 of them: a UUID in either of its usual spellings. */
@@ -35,7 +35,7 @@ export interface EpochEndOffset {
 export interface TransactionalProducer {
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** It may commit here what it writes to this partition alone. */
+  /** Whether the producer may itself commit a transaction that writes only to this partition. */
   readonly mayCommit?: boolean;
 }
 
@@ -51,29 +51,32 @@ export interface LeaderAppendOptions {
   /** Milliseconds since the epoch: the log append time, and what CreateTime is compared with. */
   readonly now: number;
   /**
-   * Control batches come from coordinators, from producers that may commit here, and from the source of a mirror, whose
-   * batches bear their offsets.
+   * Control batches are accepted from coordinators, from producers with `mayCommit`, and from a mirror's source.
+   * Mirrored batches keep their offsets.
    */
   readonly origin?: 'client' | 'coordinator' | 'mirror';
-  /** The coordinator has said that the transaction of this producer is open, and includes this partition. */
+  /** The producer whose transaction the coordinator has verified as open and as including this partition. */
   readonly inTransaction?: TransactionalProducer | undefined;
-  /** Its keys are known: see learnKeys. */
+  /** The condition's keys must be loaded first: see learnKeys. */
   readonly condition?: AppendCondition | undefined;
-  /** The log keeps the buffer without a copy: no other code holds it, and most of the memory behind it is batches. */
+  /**
+   * Transfers ownership of the buffer, avoiding a copy. No other code may hold it, and batches should fill most of its
+   * backing memory.
+   */
   readonly handedOver?: boolean;
 }
 
 export interface AppendResult {
   readonly baseOffset: number;
   readonly lastOffset: number;
-  /** -1 where the topic keeps the producer's timestamps. */
+  /** -1 if the topic keeps the producer's timestamps. */
   readonly logAppendTime: number;
-  /** Resolves when the flush policy is content with the batches; rejects with KAFKA_STORAGE_ERROR. Need not be awaited. */
+  /** Resolves when the batches satisfy the flush policy, or rejects with KAFKA_STORAGE_ERROR. Need not be awaited. */
   readonly stable: Promise<void>;
 }
 
 export interface LeaderAppendResult extends AppendResult {
-  /** These batches were appended before; the offsets are those of the first time. */
+  /** Whether these batches were appended before. If so, the offsets are the original ones. */
   readonly duplicate: boolean;
 }
 
@@ -85,14 +88,14 @@ export interface ReadRequest {
   readonly maxOffset: number;
   /** Returns the first batch even if it is larger than maxBytes. */
   readonly minOneBatch: boolean;
-  /** Batches of aborted transactions come without their records. For readers below the last stable offset. */
+  /** Strips the records from batches of aborted transactions. For readers below the last stable offset. */
   readonly committedOnly?: boolean;
 }
 
 export interface ReadResult {
-  /** Whole batches, contiguous, in order. Shared with other readers: not to be written to. */
+  /** Whole, contiguous batches in order. They are shared with other readers and must not be modified. */
   readonly batches: readonly Buffer[];
-  /** Where to read on; the request's offset when nothing was found. */
+  /** The offset to continue from, or the request's offset if nothing was found. */
   readonly nextOffset: number;
 }
 
@@ -112,36 +115,38 @@ export interface VerifyReport {
   readonly batches: number;
   readonly records: number;
   readonly bytes: number;
-  /** The first thing found wrong; the log is offline then. */
+  /** The first corruption found. If set, the log is offline. */
   readonly corruption: BarnabasError | undefined;
 }
 
 /**
- * One replica's log. Offsets are assigned synchronously by append…; the disk follows. State is
- * readable at any time, whether the database underneath is open or not.
+ * One replica's log. The append methods assign offsets synchronously and write to disk in the background. The log's
+ * state can be read at any time, even while the underlying database is closed.
  *
- * Errors, all BarnabasError: OFFSET_OUT_OF_RANGE; CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD,
- * INVALID_TIMESTAMP, INVALID_REQUEST, INVALID_TXN_STATE, OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_PRODUCER_ID and
- * INVALID_PRODUCER_EPOCH for what may not be appended, APPEND_CONFLICT where its condition does not hold, and
- * LEADER_NOT_AVAILABLE where a key of it is not known (nothing is appended then); KAFKA_STORAGE_ERROR
- * from everything once the log is offline.
+ * All errors are BarnabasError:
+ *   - OFFSET_OUT_OF_RANGE for an offset outside the log.
+ *   - CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, INVALID_TIMESTAMP, INVALID_REQUEST, INVALID_TXN_STATE,
+ *     OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_PRODUCER_ID and INVALID_PRODUCER_EPOCH for a rejected append.
+ *   - APPEND_CONFLICT if an append's condition does not hold, and LEADER_NOT_AVAILABLE if one of its keys is not
+ *     loaded. Nothing is appended in these cases.
+ *   - KAFKA_STORAGE_ERROR from every operation once the log is offline.
  */
 export interface PartitionLog extends TopicPartition {
   readonly config: LogConfig;
   readonly logStartOffset: number;
   readonly logEndOffset: number;
-  /** What the flush policy has covered: with flush.messages=1 it is on disk, otherwise handed to the operating system. */
+  /** The end of the data that satisfies the flush policy: synced with flush.messages=1, otherwise written to the OS. */
   readonly stableEndOffset: number;
-  /** What has surely been synced to disk, whatever the policy. */
+  /** The end of the data that is known to be synced, regardless of the flush policy. */
   readonly recoveryPoint: number;
   readonly sizeInBytes: number;
   /** -1 while the log has never held a batch. */
   readonly latestEpoch: number;
-  /** As last noted, or at open what the checkpoint had, never above the log end offset. */
+  /** The last noted high watermark, initially the checkpointed one. Never above the log end offset. */
   readonly highWatermark: number;
-  /** What the checkpoint had at open, wherever the log ended then: above the log end something is missing. */
+  /** The checkpointed high watermark at open, uncapped. If it exceeds the log end, records are missing. */
   readonly checkpointedHighWatermark: number;
-  /** Why the log is offline; nothing is served or appended then. */
+  /** The error that took the log offline, if any. An offline log serves no reads or appends. */
   readonly offline: BarnabasError | undefined;
 
   /** First offset of an undecided transaction, or the high watermark. */
@@ -150,23 +155,25 @@ export interface PartitionLog extends TopicPartition {
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   /** In the order of their first offsets. */
   openTransactions(): readonly OpenTransaction[];
-  /** Idempotent and transactional producers that it remembers. */
+  /** The idempotent and transactional producers in the log's producer state. */
   producers(): readonly ProducerDescription[];
 
-  /** New flush, size, time and retention rules; they hold from the next append on. */
+  /** Sets new flush, size, time and retention settings, which apply from the next append. */
   configure(config: LogConfig): void;
 
   /**
-   * Appends a producer's batches (one or more, concatenated) behind the log end. The buffer is copied, unless it is handed over.
-   * Where the topic's compression.type differs from theirs, they are compressed again first.
+   * Appends one or more concatenated producer batches at the log end. The buffer is copied unless `handedOver` is set.
+   * Batches are recompressed first if the topic's compression.type differs from theirs.
    */
   appendAsLeader(batches: Buffer, options: LeaderAppendOptions): LeaderAppendResult;
-  /** Appends a leader's batches as they are; they must start at the log end. The buffer is copied, unless it is handed over. */
+  /**
+   * Appends a leader's batches unchanged. They must start at the log end. Copies the buffer unless `handedOver` is set.
+   */
   appendAsFollower(batches: Buffer, options?: Pick<LeaderAppendOptions, 'handedOver'>): AppendResult;
 
   /** Bytes appended and not yet stable. */
   readonly unstableBytes: number;
-  /** More bytes wait for the disk than should: callers await whenDrained() before they append. */
+  /** Whether too many bytes are waiting for the disk. If so, callers await whenDrained() before appending. */
   readonly isSaturated: boolean;
   whenDrained(): Promise<void>;
   /** Resolves when everything appended so far is stable. */
@@ -188,20 +195,20 @@ export interface PartitionLog extends TopicPartition {
   endOffsetForEpoch(leaderEpoch: number): EpochEndOffset | undefined;
 
   /**
-   * Looks up the last records of keys, so that an append which follows can be judged by them in its turn. Rejects with
-   * INVALID_REQUEST where the topic has no key.index.enable.
+   * Loads the last offsets of the keys, so that a subsequent conditional append can be evaluated synchronously. Rejects
+   * with INVALID_REQUEST unless the topic has key.index.enable.
    */
   learnKeys(keys: readonly Uint8Array[]): Promise<void>;
-  /** Whether all of them are known now. */
+  /** Whether the last offsets of all these keys are loaded. */
   knowsKeys(keys: readonly Uint8Array[]): boolean;
-  /** The records of one key. Rejects with INVALID_REQUEST where the topic has no key.index.enable. */
+  /** Reads the records of one key. Rejects with INVALID_REQUEST unless the topic has key.index.enable. */
   readKey(request: KeyReadRequest): Promise<KeyReadResult>;
 
-  /** Followers only: drops everything from the offset on; a batch that holds the offset goes as a whole. */
+  /** Followers only: removes everything from the offset on, including the whole batch that contains it. */
   truncateTo(offset: number): Promise<void>;
   /** Followers only: drops everything; the log is then empty and starts at the offset. */
   truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void>;
-  /** How many records below the offset wait for their time: deleted with the others, they would never be delivered. */
+  /** Counts the delayed records below the offset that are not yet due. If deleted, they would never be delivered. */
   waitingBelow(offset: number, now: number): Promise<number>;
   /** Moves the log start offset up, durably. Never beyond the log end offset. */
   deleteRecordsBefore(offset: number): Promise<void>;
@@ -213,17 +220,17 @@ export interface PartitionLog extends TopicPartition {
   readonly compactedTo: number;
   /** Expired tombstones below this offset may be missing. So are the records that they deleted. */
   readonly tombstonesExpiredTo: number;
-  /** What of the log may be compacted now, and whether it should be; undefined where there is nothing. */
+  /** The range that can be compacted now and whether compaction is due, or undefined if there is none. */
   compactionPlan(input: CompactionInput): CompactionPlan | undefined;
-  /** Takes out the records that later ones of their key supersede, below the high watermark. Offsets stay. */
+  /** Removes records below the high watermark that later records with the same key supersede. Offsets are preserved. */
   compact(options: CompactOptions): Promise<CompactionResult>;
-  /** Each time it moves: for the checkpoint, and to forget which transactions were undecided. */
+  /** Call on every high watermark change. Updates the value to checkpoint, and forgets committed markers. */
   noteHighWatermark(offset: number): void;
 
-  /** What of the log is in the broker's remote store. */
+  /** The log's tiered storage. */
   readonly tier?: LogTier;
 
-  /** Reads every stored batch and checks its CRC and its place. */
+  /** Reads every stored batch and checks its CRC and offset. */
   verify(): Promise<VerifyReport>;
 }
 
@@ -235,9 +242,9 @@ export interface CopySource {
   readonly remotePart?: Uint8Array | undefined;
 }
 
-/** The part of a log that is in a remote store, and what moves there. */
+/** The part of a log in remote storage, and the operations that move data there. */
 export interface LogTier {
-  /** Batches below are in the remote store alone. */
+  /** Batches below this offset exist only in remote storage. */
   readonly localStartOffset: number;
   readonly localSizeInBytes: number;
   /** Whether any offset of the log is only in the remote store. */
@@ -246,17 +253,19 @@ export interface LogTier {
   readonly canAdoptRemotePart: boolean;
   /** The state of the log below its local start, for a follower. Undefined if there is none, or if it is damaged. */
   describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined>;
-  /** Of closed segments that the remote store lacks, as far as is known. */
+  /** The bytes of closed segments that are not known to be in remote storage. */
   readonly uncopiedBytes: number;
-  /** The end of what the remote store has of this log, from its start on without a gap; the log start if it has nothing. */
+  /**
+   * The offset up to which remote storage covers the log contiguously from its start, or the log start if it is empty.
+   */
   copiedEndOffset(): Promise<number>;
-  /** Forgets which objects there are: another broker has led the partition, or will. */
+  /** Drops the cached list of objects, because another broker has led or will lead the partition. */
   leadershipMoved(): void;
   /** Copies closed segments that the remote store lacks. For the leader. Resolves to the bytes copied. */
   copy(options: TierCopyOptions): Promise<number>;
-  /** Deletes objects whose records are all below the log start, and says how many. For the leader. */
+  /** Leader only: deletes the objects that are entirely below the log start, and returns their count. */
   deleteExpired(): Promise<number>;
-  /** Takes batches from this disk that local.retention.ms and local.retention.bytes do not keep there. */
+  /** Deletes the local batches that exceed local.retention.ms or local.retention.bytes. */
   applyLocalRetention(options: { readonly now: number; readonly highWatermark: number }): Promise<LocalRetentionResult>;
 }
 
@@ -265,7 +274,7 @@ export interface TierCopyOptions {
   readonly maxOffset: number;
   /** No further segment is started after this many bytes. */
   readonly maxBytes?: number;
-  /** Resolves when so many more bytes may be copied. */
+  /** Throttles copying: resolves when this many more bytes may be copied. */
   readonly pace: (bytes: number) => Promise<void>;
 }
 
@@ -277,36 +286,36 @@ export interface LocalRetentionResult {
 
 /** The remote store, as logs use it. */
 export interface RemoteSegments {
-  /** Of a partition, by base offset. */
+  /** A partition's segments, sorted by base offset. */
   segments(log: TopicPartition): Promise<readonly RemoteSegment[]>;
-  /** Undefined where the builder has nothing. */
+  /** Returns undefined if the builder is empty. */
   copy(log: TopicPartition, builder: SegmentBuilder): Promise<RemoteSegment | undefined>;
   delete(segment: RemoteSegment): Promise<void>;
-  /** Verified batches from the one that holds the offset on, as far as one fetch has them. */
+  /** Returns one fetch's worth of verified batches, starting with the one that contains the offset. */
   read(segment: RemoteSegment, offset: number): Promise<readonly Buffer[]>;
 }
 
-/** A producer that a log remembers. */
+/** A producer in a log's producer state. */
 export interface ProducerDescription {
   readonly producerId: number;
   readonly producerEpoch: number;
   readonly lastSeenMs: number;
-  /** -1: not known. */
+  /** -1 if unknown. */
   readonly lastSequence: number;
-  /** First offset of the transaction that it has open here; -1: none. */
+  /** The first offset of the producer's open transaction in this log, or -1 if there is none. */
   readonly transactionStart: number;
 }
 
-/** What a log directory holds that is not known to be wanted. */
+/** A log found in a log directory, which may or may not still be needed. */
 export interface StoredLog extends TopicPartition {
   readonly directory: string;
 }
 
-/** A log as a directory has it. */
+/** A log in a directory listing. */
 export interface DescribedLog extends TopicPartition {
-  /** What it takes of the disk. */
+  /** The log's disk usage. */
   readonly sizeInBytes: number;
-  /** It is being copied here, and in use in another directory. */
+  /** Whether this is an incoming copy of a log that is still served from another directory. */
   readonly isArriving: boolean;
 }
 
@@ -326,57 +335,60 @@ export interface LogManagerStats {
 
 export interface OpenLogOptions {
   /**
-   * Opens also a log that has lost records, with all that is intact, after an operator has accepted the loss. Offsets
-   * of lost records stay empty.
+   * Opens a log even if it has lost records, keeping all intact ones, after an operator has accepted the loss. The
+   * offsets of lost records stay empty.
    */
   readonly acceptLoss?: boolean;
 }
 
 export interface DeleteLogOptions {
-  /** Puts the files aside for this long, and gives them back to a log of the same partition that is opened meanwhile. */
+  /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
   readonly keepMs?: number;
 }
 
-/** All logs of one broker: locked for it, under one cap on open databases and with one size of tail cache. */
+/** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */
 export interface LogManager {
   readonly directory: string;
-  /** Opens and recovers a log, making it if there is none. The same log while it stays open. */
+  /** Opens and recovers a log, creating it if necessary. Returns the same instance while the log is open. */
   openLog(partition: TopicPartition, config: LogConfig, options?: OpenLogOptions): Promise<PartitionLog>;
   /** The log if it is open here. */
   log(topicId: string, partition: number): PartitionLog | undefined;
   logs(): readonly PartitionLog[];
   /** Flushes the log, stores its checkpoint and forgets it; the files stay. */
   closeLog(topicId: string, partition: number): Promise<void>;
-  /** Takes the log away at once; its files go after `fileDeleteDelayMs`, unless told otherwise. */
+  /** Removes the log immediately. By default its files are deleted after `fileDeleteDelayMs`. */
   deleteLog(topicId: string, partition: number, options?: DeleteLogOptions): Promise<void>;
-  /** Every log on disk, open or not, for the broker to compare with its metadata: what is not wanted any more is stray. */
+  /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
   storedLogs(): Promise<readonly StoredLog[]>;
-  /** What each directory holds: all, or of some topics. */
+  /** Describes the contents of each directory, optionally only for some topics. */
   describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]>;
   /**
-   * Moves a log to another directory of this broker, in the background; it is in use all the time. A log that is not here
-   * yet will be made there. Throws LOG_DIR_NOT_FOUND.
+   * Moves a log to another directory of this broker in the background, while it stays in use. A log that does not exist
+   * yet will be created there. Throws LOG_DIR_NOT_FOUND.
    */
   moveLog(partition: TopicPartition, directory: string): void;
-  /** The directory that a log is in, or would be made in. Absent where logs have no disk. */
+  /** The directory that a log is in or would be created in. Absent if logs are not stored on disk. */
   directoryOf?(topicId: string, partition: number): string;
-  /** Room on the disk of one of the directories, at this moment. */
+  /** The current disk space of one of the directories. */
   diskNow?(directory: string): DiskSpace | undefined;
   /** Writes high watermarks and log start offsets that changed. Also done every checkpointIntervalMs and at close. */
   checkpoint(): Promise<void>;
   stats(): LogManagerStats;
   /**
-   * The broker epoch that the last `close` in good order was given, if no process has opened the directory since; else
-   * -1. Only one start sees it: a broker that crashes afterwards has not stopped in good order.
+   * The broker epoch passed to the last clean `close`, or -1 if a process has opened the directory since. Only one
+   * startup sees it, so a later crash counts as an unclean shutdown.
    */
   readonly cleanShutdownEpoch: number;
-  /** Made with the directory, or when a version that knows of it first opened it; undefined where none was given. */
+  /**
+   * Assigned when the directory is created, or first opened by a version with directory ids. Undefined if none was
+   * given.
+   */
   readonly directoryId?: string | undefined;
-  /** Tells the directories from older copies of them. */
+  /** Distinguishes the directories from older copies of them. */
   readonly identity?: DiskIdentity;
   /**
-   * Flushes and closes everything, so that the next start has nothing to recover. `cleanShutdownEpoch` is kept
-   * for that start, if all of it has succeeded.
+   * Flushes and closes everything, so that the next startup needs no recovery. If all of that succeeds,
+   * `cleanShutdownEpoch` is stored for the next startup.
    */
   close(options?: { readonly cleanShutdownEpoch?: number | undefined }): Promise<void>;
 }
@@ -388,29 +400,29 @@ export interface LogManagerOptions {
   readonly metrics: Metrics;
   /** Kafka's log.dir. */
   readonly directory: string;
-  /** Those of Kafka's log.dirs beside it. */
+  /** The other directories of Kafka's log.dirs. */
   readonly moreDirectories?: readonly string[];
-  /** Whether a directory gets no new logs at this moment. Where all are so, they share them as ever. */
+  /** Whether a directory currently accepts no new logs. If all directories are cordoned, cordoning is ignored. */
   readonly isCordoned?: (directory: string) => boolean;
-  /** A directory that belongs to another cluster or node is refused. */
+  /** A directory that belongs to another cluster or node is rejected. */
   readonly clusterId: string;
   readonly nodeId: number;
-  /** What a directory is named by that has no id yet: a UUID. */
+  /** The UUID to assign to a directory that has no id yet. */
   readonly newDirectoryId?: string;
-  /** Where older segments of topics with remote.storage.enable go. */
+  /** The remote storage for topics with remote.storage.enable. */
   readonly remote?: RemoteSegments;
-  /** LevelDB unless told otherwise. */
+  /** Defaults to LevelDB. */
   readonly factory?: StoreFactory;
-  /** What encrypts the databases of the directory: over their journal, which must not get records in clear text. */
+  /** Encrypts the directory's databases. It wraps the journal, so that the journal never receives plaintext records. */
   readonly encrypt?: (stores: StoreFactory, directory: string) => StoreFactory;
   readonly limits?: Partial<LogLimits>;
-  /** Whether the cluster's storage.version allows that batches are in files beside LevelDB. */
+  /** Whether the cluster's storage.version allows batches to be stored in value files outside LevelDB. */
   readonly mayUseValueFiles?: () => boolean;
-  /** A log went offline: its disk failed or a stored batch is corrupt. */
+  /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */
   readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
 }
 
-/** Broker-wide sizes and times. */
+/** Broker-wide size and time limits. */
 export interface LogLimits {
   /** Databases open at once (barnabas.log.max.open.partitions); those in use are never closed. */
   readonly maxOpenDatabases: number;
@@ -420,15 +432,15 @@ export interface LogLimits {
   readonly tailCacheBytes: number;
   /** One database's write buffer. */
   readonly writeBufferBytes: number;
-  /** All write buffers together: databases opened while it is used up get smaller ones. */
+  /** The total size of all write buffers. Databases opened after it is used up get smaller buffers. */
   readonly totalWriteBufferBytes: number;
-  /** Bytes gathered into one write at most. */
+  /** The maximum number of bytes coalesced into one write. */
   readonly maxWriteBytes: number;
-  /** Writes with fewer bytes stay in LevelDB whole; batches of others go to a file beside it. */
+  /** Smaller writes are stored entirely in LevelDB. The batches of larger writes go to a value file. */
   readonly minFiledBytes: number;
-  /** What the journal of a directory takes of its disk, about (barnabas.log.journal.bytes); 0: each log syncs for itself. */
+  /** The approximate size of a directory's journal (barnabas.log.journal.bytes). With 0, each log syncs separately. */
   readonly journalBytes: number;
-  /** Segments are closed at this size at the latest; by default a fortieth of the disk. */
+  /** The maximum segment size. Defaults to a fortieth of the disk. */
   readonly maxSegmentBytes?: number;
   /** Synced writes up to this size always go to the journal. */
   readonly maxJournaledBytes: number;

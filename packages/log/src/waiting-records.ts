@@ -1,9 +1,9 @@
 /**
- * Finds records of queues that wait for their time in segments that retention would delete. Only segments whose largest
- * timestamp lies ahead can have any, and each of them is read once: what it holds is kept in memory.
+ * Finds delayed queue records in segments that retention would otherwise delete. Only a segment whose largest timestamp
+ * is in the future can contain any. Each such segment is scanned once, and the result is cached.
  *
- * Until when such a record is kept: keptUntilMs of @barnabas/protocol. What becomes of the other records around it:
- * compaction/log-compaction.ts, `sieve`.
+ * keptUntilMs in @barnabas/protocol defines how long a delayed record is retained. `sieve` in
+ * compaction/log-compaction.ts removes the expired records around it.
  */
 import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
@@ -26,17 +26,17 @@ const READ_BYTES = 1024 * 1024;
 export class WaitingRecords {
   /** A segment gets a new summary whenever its content changes. */
   readonly #known = new WeakMap<SegmentSummary, SegmentContent>();
-  /** End offsets of segments. */
+  /** The end offsets of the segments that have been sieved. */
   readonly #sieved = new Set<number>();
 
   constructor(private readonly parts: WaitingRecordsParts) {}
 
-  /** Undefined: not looked at. */
+  /** Returns undefined if the segment has not been scanned. */
   in(segment: SegmentSummary): SegmentContent | undefined {
     return this.#known.get(segment);
   }
 
-  /** Looks at the segments that the next retention has to know more of. */
+  /** Scans the segments that the next retention run needs information about. */
   async look(input: RetentionInput): Promise<void> {
     const { segments } = this.parts.state();
     const ends = new Set(segments.closed.map(({ endOffset }) => endOffset));
@@ -49,7 +49,7 @@ export class WaitingRecords {
     }
   }
 
-  /** Those whose time has not come. */
+  /** Counts the delayed records below `end` that are not yet due. */
   async countBelow(end: number, now: number): Promise<number> {
     let count = 0;
     for (const segment of this.parts.state().segments.all()) {
@@ -65,7 +65,7 @@ export class WaitingRecords {
     return count;
   }
 
-  /** Whether there is nothing to take out of the segment: it has only records that wait, or none. */
+  /** Whether the segment has nothing to remove, because it is empty or has only delayed records. */
   isSieved(segment: SegmentSummary, now: number): boolean {
     if (segment.recordCount === 0 || isEmptied(segment)) return true;
     return this.#sieved.has(segment.endOffset) && (this.in(segment)?.keptUntilMs ?? Infinity) > now;
@@ -75,18 +75,18 @@ export class WaitingRecords {
     for (const { endOffset } of segments) this.#sieved.add(endOffset);
   }
 
-  /** Undefined where the log has been cut meanwhile. */
+  /** Returns undefined if the log was truncated in the meantime. */
   async #read(segment: SegmentSummary, now: number): Promise<SegmentContent | undefined> {
     const content = { latestMs: -1, keptUntilMs: -1 };
     return (await this.#forEach(segment, (batch) => add(content, batch, now))) ? content : undefined;
   }
 
-  /** False where the log has been cut meanwhile. */
+  /** Returns false if the log was truncated in the meantime. */
   async #forEach({ baseOffset, endOffset }: SegmentSummary, visit: (batch: Buffer) => void): Promise<boolean> {
     let offset = Math.max(baseOffset, this.parts.state().logStartOffset);
     try {
       while (offset < endOffset) {
-        // A whole batch, though its end may lie behind: what reaches beyond is the visitor's to leave out.
+        // The last batch may extend past the end offset. The visitor must skip the excess records.
         const request = { offset, maxBytes: READ_BYTES, maxOffset: this.parts.state().logEndOffset, minOneBatch: true };
         const { batches, nextOffset } = await this.parts.read(request);
         for (const batch of batches) if (readBatchHeader(batch).baseOffset < endOffset) visit(batch);

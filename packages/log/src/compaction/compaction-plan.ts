@@ -20,7 +20,7 @@ export interface CompactionView {
   readonly hasExpiredTombstones: boolean;
 }
 
-/** Undefined if there is nothing to do, or if the topic is not compacted. */
+/** Returns undefined if there is nothing to do, or if the topic is not compacted. */
 export function planCompaction(
   view: CompactionView,
   config: LogConfig,

@@ -1,22 +1,22 @@
 /**
- * The last offset of each key, in memory of a fixed size: what one pass of compaction knows. Keys are
- * kept as the first 128 bits of their SHA-256, so that a key costs 24 bytes however long it is, and two
- * keys are taken for one with a chance that no log lives to see.
+ * The offset map of one compaction pass: the last offset of each key, in a fixed amount of memory. Keys are stored as
+ * the first 128 bits of their SHA-256, so each takes 24 bytes regardless of its length, and the probability of a
+ * collision is negligible.
  *
- * Open addressing with linear probing; nothing is ever removed but everything.
+ * Uses open addressing with linear probing. Entries are removed only by clearing the whole map.
  */
 import { createHash } from 'node:crypto';
 import { assert } from '@barnabas/common';
 
 /** Four words of hash and an offset. */
 export const BYTES_PER_KEY = 24;
-/** Beyond this probing gets slow. */
+/** The maximum load factor. Probing becomes slow above it. */
 const FULL_AT = 0.75;
 const WORDS = 4;
 
 export class KeyMap {
   readonly #hashes: Uint32Array;
-  /** The offset plus one; 0: the slot is free. */
+  /** The offset plus one, or 0 for a free slot. */
   readonly #offsets: Float64Array;
   readonly #slots: number;
   #size = 0;
@@ -36,7 +36,7 @@ export class KeyMap {
     return this.#size >= this.#slots * FULL_AT;
   }
 
-  /** Offsets of a key only grow. */
+  /** The offset must be higher than the key's previous offset. */
   put(key: Uint8Array, offset: number): void {
     const hash = hashOf(key);
     const slot = this.#find(hash);
@@ -50,7 +50,7 @@ export class KeyMap {
     this.#offsets[slot] = offset + 1;
   }
 
-  /** Undefined for a key that was not put. */
+  /** Returns undefined if the key is not in the map. */
   get(key: Uint8Array): number | undefined {
     const found = this.#offsets[this.#find(hashOf(key))] ?? 0;
     return found === 0 ? undefined : found - 1;

@@ -43,9 +43,9 @@ export interface CompactionParts {
   readonly localStartOffset: () => number;
   /** Syncs everything appended so far. */
   readonly flush: () => Promise<void>;
-  /** Runs a job while nothing else changes the log's shape. */
+  /** Runs a job serialized with the other structural changes to the log. */
   readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
-  /** Runs a change of stored batches that readers may see half done. */
+  /** Runs a rewrite of stored batches, which concurrent readers may see partially done. */
   readonly rewriting: <T>(change: () => Promise<T>) => Promise<T>;
   /** Drops cached batches below the offset. */
   readonly forgetCached: (endOffset: number) => void;
@@ -57,7 +57,7 @@ export interface CompactionParts {
   readonly undecodable: (baseOffset: number, error: Error) => void;
 }
 
-/** Bytes read in one turn: hashing their keys blocks the event loop for a few milliseconds. */
+/** Bytes read per step. Hashing their keys blocks the event loop for a few milliseconds. */
 const READ_TURN_BYTES = 512 * 1024;
 
 /** One call of `run` or `sieve`. */
@@ -74,7 +74,7 @@ interface Hold {
   readonly untilMs: number;
 }
 
-/** The lowest offsets of the records that a pass kept only for now. */
+/** The lowest offsets of the records that a pass kept only temporarily. */
 interface Kept {
   tombstoneAt: number;
   delayedAt: number;
@@ -128,8 +128,8 @@ export class LogCompaction {
   }
 
   /**
-   * Called before the log is truncated to the offset. Otherwise a crash would leave a log that takes the next appends
-   * for clean, and drops their tombstones without the records that they delete.
+   * Called before the log is truncated to the offset. Otherwise, after a crash, the log would treat the next appends as
+   * clean, and drop their tombstones without the records that they delete.
    */
   async truncating(offset: number): Promise<void> {
     this.#truncations++;
@@ -263,7 +263,7 @@ export class LogCompaction {
     return Math.min(expiredTo, followersEndOffset?.() ?? Infinity);
   }
 
-  /** Decides on the records below `to`. */
+  /** Builds the filter for the records below `to`. */
   #filter(to: number, input: CompactionInput, keys?: KeyMap): { retains: Sieve['retains']; kept: Kept } {
     const kept: Kept = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
     const tombstonesEnd = this.#tombstonesEnd(input);
@@ -413,7 +413,7 @@ interface ReadTurn {
   readonly isAborted: Sieve['isAborted'];
 }
 
-/** Reads keys from the offset on: one stretch, or until the map is full. */
+/** Reads keys starting at the offset, for one chunk or until the map is full. */
 async function readTurn(
   store: KeyValueStore,
   { from, to, keys, isAborted }: ReadTurn,
@@ -431,7 +431,7 @@ async function readTurn(
     if (!header.isControl && !isAborted(header)) {
       for (const { key, offset } of tryDecodeRecords(batch) ?? []) {
         if (offset < from || offset >= to || key === null) continue;
-        // In the middle of a batch too: what is below was read, and that is all a pass may act on.
+        // Stopping in the middle of a batch is safe: a pass acts only on the offsets that it has read.
         if (keys.isFull && keys.get(key) === undefined) return { nextOffset: offset, bytes };
         keys.put(key, offset);
       }

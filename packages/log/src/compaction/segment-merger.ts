@@ -58,14 +58,14 @@ export async function mergeSmallSegments(
     await store.write([{ type: 'put', key: keyAt(merged.endOffset), value }, ...inner], { sync: false });
     segments.merge(merged);
   }
-  // Before the next pass writes a batch that spans a deleted segment end.
+  // Sync before the next pass writes a batch that spans a deleted segment end.
   await store.sync();
 }
 
 interface Group {
   readonly members: SegmentSummary[];
   merged: SegmentSummary;
-  /** Of the last member. */
+  /** The segment end of the last member. */
   end: SegmentEnd;
 }
 

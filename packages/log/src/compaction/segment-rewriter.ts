@@ -1,11 +1,11 @@
 /**
- * Takes the records that are superseded out of a stretch of one segment, in place. The keys of a batch
- * that loses records stay; batches that lose all of theirs become one without records under the first
- * key of the run, so that batches remain contiguous (L2) and no key is ever added.
+ * Removes superseded records from one segment in place, a chunk at a time. A batch that loses some records keeps its
+ * database key. A run of batches that lose all their records becomes one empty batch under the run's first key, so
+ * batches stay contiguous (L2) and no key is ever added.
  *
- * Each write holds whole runs and is atomic: after a crash every batch is as it was or as it is to be,
- * and each of them may be either, since a record goes only because of a later one that is not touched.
- * Why in place, where elsewhere keys only grow: docs/adr/0012-compaction-in-place.md.
+ * Each write is atomic and contains whole runs. After a crash every batch is either the old or the new version. Any mix
+ * is valid, because a record is removed only in favor of a later one that is left untouched.
+ * For why this is done in place although keys are otherwise append-only, see docs/adr/0012-compaction-in-place.md.
  */
 import type { BatchHeader } from '@barnabas/protocol';
 import {
@@ -24,13 +24,13 @@ import { ActiveSegment } from '../segments.js';
 import type { SegmentSummary } from '../segments.js';
 import { CorruptEntry, batchOf, keyOf } from '../stored-batches.js';
 
-/** What is to go and what must not. */
+/** Decides which records to keep. */
 export interface Sieve {
-  /** Whether the record is to stay. */
+  /** Whether to keep the record. */
   retains(record: StoredRecord): boolean;
-  /** Whether the batch is of a transaction that was aborted: none of its records stays. */
+  /** Whether the batch belongs to an aborted transaction, in which case all its records are removed. */
   isAborted(header: BatchHeader): boolean;
-  /** Whether the batch says something of its producer that nothing later says. */
+  /** Whether this is its producer's last batch, which carries the producer's state. */
   isProducersLast(header: BatchHeader): boolean;
   /** Called once a record has been removed from its batch. */
   removed(record: StoredRecord): void;
@@ -40,7 +40,7 @@ export interface Sieve {
   beforeWrite(): Promise<void>;
 }
 
-/** Bytes read in one turn, and gathered into one write. */
+/** Bytes read per step, and bytes collected per write. */
 const CHUNK_BYTES = 512 * 1024;
 const WRITE_BYTES = 1024 * 1024;
 
@@ -49,14 +49,14 @@ interface Run {
   readonly partitionLeaderEpoch: number;
   readonly baseOffset: number;
   lastOffset: number;
-  /** Keys of the batches behind the first. */
+  /** The keys of the batches after the first. */
   readonly others: Buffer[];
-  /** Whether it is one filler, as it was. */
+  /** Whether the run is a single existing filler batch, which needs no write. */
   isAsStored: boolean;
 }
 
 export class SegmentRewriter {
-  /** What the segment is as it comes out. */
+  /** The summary of the rewritten segment. */
   readonly #after: ActiveSegment;
   #position: number;
   bytesRead = 0;
@@ -81,7 +81,7 @@ export class SegmentRewriter {
     return this.bytesWritten > 0 || this.#after.sizeInBytes !== sizeInBytes || this.#after.recordCount !== recordCount;
   }
 
-  /** The next stretch. Nothing else may change the log's shape meanwhile. */
+  /** Rewrites the next chunk. No other structural change to the log may run concurrently. */
   async step(store: KeyValueStore): Promise<void> {
     // A chunk has at least one entry of any size. It must be a batch, not the end of the previous segment.
     const start = this.#position;
@@ -119,16 +119,16 @@ export class SegmentRewriter {
       throw new CorruptEntry(this.#position, 'no batch is stored there, but its segment goes on');
   }
 
-  /** The segment as it is now; where it ends does not change. */
+  /** The segment's current summary. Its end offset never changes. */
   summary(): SegmentSummary {
     const { endOffset, firstTimestamp } = this.segment;
     // The append times and the first timestamp stay, even if the first record is gone.
     return { ...this.segment, ...this.#after.summary(), endOffset, firstTimestamp };
   }
 
-  /** Undefined where nothing is left that must stand by itself. */
+  /** Returns the remainder of a batch, or undefined if it can be merged into a filler batch. */
   #restOf(header: BatchHeader, bytes: Buffer): Buffer | undefined {
-    // A marker stays: a replica that has only the records before it would wait for it forever.
+    // Keep markers: a replica that has only the preceding records would otherwise wait for the marker forever.
     if (header.isControl) return bytes;
     const hasNone = header.recordCount === 0 || this.sieve.isAborted(header);
     const rest = hasNone ? undefined : this.#retained(header, bytes);
@@ -173,7 +173,7 @@ function runOf(key: Buffer, header: BatchHeader): Run {
   return { key, partitionLeaderEpoch, baseOffset, lastOffset, others: [], isAsStored: isFiller(header) };
 }
 
-/** Epochs are read from batches: a batch without records is of one epoch too. */
+/** Leader epochs are derived from batches, so a filler batch must not span epochs. */
 function continues(run: Run, header: BatchHeader): boolean {
   return (
     header.partitionLeaderEpoch === run.partitionLeaderEpoch && header.lastOffset - run.baseOffset <= MAX_OFFSET_DELTA
@@ -186,7 +186,7 @@ function extend(run: Run, key: Buffer, header: BatchHeader): void {
   run.isAsStored = false;
 }
 
-/** Gathers operations into writes that cut nothing that belongs together. */
+/** Collects operations into writes, without splitting operations that were added together. */
 class Writes {
   #operations: StoreOperation[] = [];
   #pending = 0;

@@ -1,9 +1,9 @@
-/** What compaction is asked and what it says. */
+/** The inputs and results of compaction. */
 import type { KeyMap } from './key-map.js';
 
 export interface CompactionInput {
   readonly now: number;
-  /** The last stable offset, where the log has transactions: nothing undecided is compacted. */
+  /** The last stable offset if the log has transactions, so that undecided records are never compacted. */
   readonly highWatermark: number;
   /** On a leader: the lowest log end of the followers that are fetching now. Tombstones at or above it stay. */
   readonly followersEndOffset?: () => number;
@@ -14,17 +14,17 @@ export interface CompactionPlan {
   readonly from: number;
   /** Exclusive. Equal to `from` if the only work is to remove expired tombstones. */
   readonly to: number;
-  /** Dirty bytes by bytes up to `to`, 0 to 1. */
+  /** The ratio of dirty bytes to all bytes up to `to`, from 0 to 1. */
   readonly dirtyRatio: number;
   readonly isDue: boolean;
 }
 
 export interface CompactOptions extends CompactionInput {
-  /** Cleared, then filled by this compaction: no other one may use it meanwhile. */
+  /** The offset map to clear and fill. No other compaction may use it concurrently. */
   readonly keys: KeyMap;
-  /** Waits until so many more bytes may be read or written. */
+  /** Throttles I/O: resolves when this many more bytes may be read or written. */
   readonly pace: (bytes: number) => Promise<void>;
-  /** Whether to stop at the next stretch; what is done stays done. */
+  /** Whether to stop before the next chunk. Completed work is kept. */
   readonly isOver?: () => boolean;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Judges the condition of an append against the log as it is in this turn. Pure.
+ * Evaluates an append condition synchronously against the current log. Pure.
  * Protocol: docs/protocols/conditional-append.md.
  */
 import { refusal } from '@barnabas/protocol';
@@ -8,13 +8,13 @@ import type { AppendCondition } from './types.js';
 
 export interface ConditionView {
   readonly logEndOffset: number;
-  /** Below, records may have gone by retention or compaction. */
+  /** Retention or compaction may have removed records below this offset. */
   readonly prunedBelow: number;
-  /** Of the key's last record; -1: it has none; undefined: not known now. */
+  /** The offset of the key's last record: -1 if it has none, undefined if it is not cached. */
   lastOffsetOf(key: Uint8Array): number | undefined;
 }
 
-/** Throws APPEND_CONFLICT; LEADER_NOT_AVAILABLE where a key has to be looked up again. */
+/** Throws APPEND_CONFLICT, or LEADER_NOT_AVAILABLE if a key must be looked up again. */
 export function checkCondition({ endOffset, keys }: AppendCondition, view: ConditionView): void {
   if (endOffset !== undefined && endOffset !== view.logEndOffset) throw conflict(endOffset, view.logEndOffset);
   keys.forEach(({ key, lastOffset }, keyIndex) => {

@@ -1,14 +1,14 @@
 /**
- * Keys of the key index's database. Pure.
+ * The key layout of the key index's database. Pure.
  *
  *   0x00                                                   value: version, and the offset up to which the log is indexed
  *   0x01 | stretch (4 bytes) | hash (8) | offset (8)       one record of a key; no value
  *
- * Numbers are big-endian. A stretch is 2^22 offsets: so writes go to one end of the database, and retention drops
- * whole stretches.
+ * Numbers are big-endian. A stretch is a range of 2^22 offsets, so writes go to one end of the database and retention
+ * drops whole stretches.
  *
- * An encrypted store hides values, not keys. So there the hash is mixed with the store's secret: a thief of the disk
- * could otherwise test whether a guessed key is in the index. The mark is then of version 2.
+ * An encrypted store encrypts values but not keys. In such a store the hash is keyed with the store's secret, so that
+ * someone who steals the disk cannot test whether a guessed key is in the index. The mark then has version 2.
  */
 import { createHash, createHmac } from 'node:crypto';
 import type { KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
@@ -35,7 +35,7 @@ export function encodeMark(store: MaybeSecret, indexedTo: number): Buffer {
   return value;
 }
 
-/** 0 for a mark of another version: everything is indexed again. */
+/** Returns 0 for a mark of another version, which causes a full reindex. */
 export function decodeMark(store: MaybeSecret, value: Buffer | undefined): number {
   return value?.length === 9 && value.readUInt8(0) === versionIn(store) ? Number(value.readBigUInt64BE(1)) : 0;
 }
@@ -50,7 +50,7 @@ export function hashIn({ secret }: MaybeSecret, hash: Buffer): Buffer {
   return secret === undefined ? hash : createHmac('sha256', secret).update(hash).digest().subarray(0, HASH_BYTES);
 }
 
-/** Changes of entries, as this store has them. */
+/** Converts index operations to the keys that this store uses. */
 export function changesIn(store: MaybeSecret, changes: readonly StoreOperation[]): readonly StoreOperation[] {
   if (store.secret === undefined) return changes;
   return changes.map((change) => {
@@ -77,11 +77,11 @@ export function offsetOf(key: Buffer): number {
   return Number(key.readBigUInt64BE(OFFSET_AT));
 }
 
-/** Entries of a hash within one stretch, from an offset on and below another. */
+/** The key range of a hash's entries within one stretch, for offsets in [from, to). */
 export function entriesOf(hash: Buffer, stretch: number, from: number, to: number): KeyRange {
   const first = Math.max(from, stretch * STRETCH);
   const end = Math.min(to, (stretch + 1) * STRETCH);
-  // The end may belong to the next stretch, and the key must not.
+  // The end offset may be in the next stretch, but the key must not be.
   const lt = entryKey(hash, Math.max(first, end - 1));
   return {
     gte: entryKey(hash, first),
@@ -89,7 +89,7 @@ export function entriesOf(hash: Buffer, stretch: number, from: number, to: numbe
   };
 }
 
-/** Everything of the stretches before this one. */
+/** The key range of all stretches before this one. */
 export function entriesBefore(stretch: number): KeyRange {
   const lt = Buffer.alloc(5);
   lt.writeUInt8(ENTRY, 0);

@@ -1,14 +1,15 @@
 /**
- * Where the records of each key are, in a database of its own beside the log's: so a key's history is read without its
- * partition, and the log keeps its cheap way of writing. Derived from the log: made when it is missing or damaged.
+ * An index from record keys to offsets. It lets a key's history be read without scanning the partition, and has its own
+ * database so that log writes stay cheap. The index is derived from the log, and is rebuilt if it is missing or
+ * corrupt.
  *
- * Follows the log in steps, each one write of entries and of how far they reach. Entries may be left over, of records
- * that were truncated or compacted; none is missing below `indexedTo`. So readers look at each record that they find.
+ * Indexing follows the log in steps, each a single write. Stale entries of truncated or compacted records may remain,
+ * so readers verify each record that they find. No entry below `indexedTo` is missing.
  *
  * Invariants:
- *   the mark on disk is never above what the log on disk has agreed with since the mark was written. It is lowered,
- *   synced, before the log is cut;
- *   all entries below the mark are synced: a machine that dies may lose an older write and keep a newer one.
+ *   - The persisted mark never exceeds the offset up to which the log on disk has been unchanged since the mark
+ *     was written. It is lowered and synced before the log is truncated.
+ *   - All entries below the mark are synced, because a machine crash can lose an older write and keep a newer one.
  */
 import { BarnabasError, RecordReader } from '@barnabas/protocol';
 import type { StoreOperation } from '@barnabas/store';
@@ -30,7 +31,7 @@ import {
 
 /** The database of an index. */
 export interface KeyIndexStore extends StoreHandle {
-  /** Removes it; tried again after a failure. It is made again by the next use. */
+  /** Removes the database, and can be retried after a failure. The next use recreates it. */
   destroy(): Promise<void>;
 }
 
@@ -38,15 +39,15 @@ export interface KeyIndexParts {
   readonly store: KeyIndexStore;
   readonly log: () => { readonly logStartOffset: number; readonly logEndOffset: number };
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
-  /** The index could not be written; it is made again. */
+  /** Called when the index cannot be written. The index is then rebuilt. */
   readonly onFailure: (error: unknown) => void;
 }
 
 const READ_BYTES = 512 * 1024;
 const OFFSETS_AT_ONCE = 64;
-/** After so many offsets the mark is moved: as many are indexed again after a crash at most. */
+/** The mark advances every this many offsets, which bounds the reindexing after a crash. */
 const MARK_EVERY = 10_000;
-/** After so many failures in a row the index gives up, until the next call of caughtUp() tries again. */
+/** The index gives up after this many consecutive failures, until the next call of caughtUp(). */
 const MAX_FAILURES = 3;
 
 interface Waiter {
@@ -57,29 +58,29 @@ interface Waiter {
 export class KeyIndex {
   /** Everything below is in the index. */
   #indexedTo = 0;
-  /** Not below the one on disk. */
+  /** At least as high as the mark on disk. */
   #mark = 0;
   #life = 0;
-  /** Stretches below are gone. */
+  /** Earlier stretches have been deleted. */
   #firstStretch = 0;
   #running: Promise<void> | undefined;
   #isOpen = false;
   #isHeld = false;
   #failures = 0;
   #failure: BarnabasError | undefined;
-  /** After the last failure. Its cause may be over: a disk that was full, for example. */
+  /** Set after repeated failures. The cause may be transient, such as a full disk. */
   #hasGivenUp = false;
   #waiters: Waiter[] = [];
   #removed: StoreOperation[] = [];
 
   constructor(private readonly parts: KeyIndexParts) {}
 
-  /** Grows when entries may be missing that were there. */
+  /** A generation number that increases whenever existing entries may have been dropped. */
   get life(): number {
     return this.#life;
   }
 
-  /** Takes up what is there. Nothing may be appended to the log before it has resolved. */
+  /** Opens the existing index. Nothing may be appended to the log until this resolves. */
   async open(): Promise<void> {
     const { store, log, onFailure } = this.parts;
     try {
@@ -87,7 +88,7 @@ export class KeyIndex {
       const { mark, isUseless } = await store.use(async (database) => {
         const found = decodeMark(database, await database.get(MARK_KEY));
         if (found > 0 || database.secret === undefined) return { mark: found, isUseless: false };
-        // Its entries are of the time before it was encrypted, or are made again anyway.
+        // Any entries predate encryption, or will be rebuilt anyway.
         const { entries } = await database.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 });
         return { mark: 0, isUseless: entries.length > 0 };
       });
@@ -105,14 +106,14 @@ export class KeyIndex {
     this.wake();
   }
 
-  /** Starts an empty index and fills it from the log, while appends go on. */
+  /** Starts an empty index and fills it from the log while appends continue. */
   async begin(): Promise<void> {
     await this.parts.store.destroy();
     this.#isOpen = true;
     this.wake();
   }
 
-  /** The log has more, or begins later. */
+  /** Called when the log grows or its start offset advances. */
   wake(): void {
     if (!this.#isOpen || this.#isHeld || this.#running !== undefined || this.#failure !== undefined) return;
     if (!this.#hasWork()) return;
@@ -124,7 +125,7 @@ export class KeyIndex {
 
   /** Resolves when everything below the offset is in the index. */
   caughtUp(offset: number): Promise<void> {
-    // One attempt for each who asks: what is still wrong fails it at once.
+    // Retry once per caller. A persistent problem fails the attempt immediately.
     if (this.#hasGivenUp && this.#running === undefined) this.#failure = undefined;
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (offset <= this.#indexedTo && !this.#hasGivenUp) return Promise.resolve();
@@ -134,7 +135,7 @@ export class KeyIndex {
     });
   }
 
-  /** The log is about to be cut at the offset; `resume` follows. */
+  /** Pauses indexing before the log is truncated at the offset. Call `resume` afterwards. */
   async hold(offset: number): Promise<void> {
     this.#isHeld = true;
     await this.#running;
@@ -149,7 +150,7 @@ export class KeyIndex {
     this.wake();
   }
 
-  /** Compaction has taken a record out. */
+  /** Records that compaction removed a record. */
   removed(key: Uint8Array, offset: number): void {
     this.#removed.push({ type: 'del', key: entryKey(hashOf(key), offset) });
     this.wake();
@@ -161,11 +162,11 @@ export class KeyIndex {
     const isWhole = this.#isOpen && this.#failure === undefined;
     this.#fail(new BarnabasError('KAFKA_STORAGE_ERROR', 'the key index is closed'));
     await this.#running;
-    // Without the mark the next opening indexes more, and misses nothing.
+    // If the mark is not saved, the next open reindexes more but misses nothing.
     if (isWhole && this.#indexedTo > this.#mark) await this.#moveMark().catch(() => undefined);
   }
 
-  /** Offsets of records that may have the key, in order, some at a time; empty: there are no more below `to`. */
+  /** The next ascending batch of offsets of records that may have the key. Empty if there are no more below `to`. */
   async offsetsFrom(key: Uint8Array, from: number, to: number): Promise<readonly number[]> {
     const hash = hashOf(key);
     return this.parts.store.use(async (store) => {
@@ -179,7 +180,7 @@ export class KeyIndex {
     });
   }
 
-  /** The same from the end backwards. */
+  /** Like `offsetsFrom`, in descending order. */
   async offsetsBefore(key: Uint8Array, to: number, from: number): Promise<readonly number[]> {
     const hash = hashOf(key);
     return this.parts.store.use(async (store) => {
@@ -242,7 +243,7 @@ export class KeyIndex {
     if (nextOffset - this.#mark >= MARK_EVERY) await this.#moveMark();
   }
 
-  /** The log was cut while it was read: then the next step sees it as it is. Anything else: begin again. */
+  /** If the log was truncated during the read, the next step sees the new state. Other errors restart the index. */
   async #recover(error: unknown): Promise<void> {
     if (error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE') return;
     this.#failures++;
@@ -276,13 +277,13 @@ export class KeyIndex {
     for (const { done } of ready) done();
   }
 
-  /** Up, once the entries below are on the disk. */
+  /** Advances the mark after syncing the entries below it. */
   async #moveMark(): Promise<void> {
     await this.parts.store.use((store) => store.sync());
     await this.#writeMark();
   }
 
-  /** Also of an index that has given up: the next opening takes it up. Rejects where the disk takes no change. */
+  /** Also runs for an index that gave up, because the next open reuses it. Rejects if the disk is not writable. */
   async #lowerMark(): Promise<void> {
     try {
       await this.#writeMark();
@@ -312,7 +313,7 @@ function addEntries(batch: Buffer, entries: StoreOperation[]): void {
       if (key !== null) entries.push({ type: 'put', key: entryKey(hashOf(key), offset), value: NOTHING });
     }
   } catch (error) {
-    // Written before the topic had an index, which looks at records: no reader can make anything of it either.
+    // The batch predates the index, so it was never validated. No reader can decode it either.
     if (!(error instanceof BarnabasError)) throw error;
   }
 }

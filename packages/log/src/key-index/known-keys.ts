@@ -1,15 +1,15 @@
 /**
- * Last offsets of the keys that conditions have named lately, so that an append can be judged in the turn in which
- * it comes. Every append of the leader goes through `appended`; whatever else changes the log calls `clear`.
+ * Caches the last offsets of the keys that recent conditions named, so that a conditional append can be evaluated
+ * synchronously. Every leader append goes through `appended`, and any other change to the log calls `clear`.
  *
- * Invariant: what `get` returns is the offset of the key's last record in the log, or of one that retention has
- * deleted since. Records of open transactions count, those of aborted ones do not.
+ * Invariant: `get` returns the offset of the key's last record in the log, or of one that retention has since deleted.
+ * Records of open transactions count, and those of aborted transactions do not.
  */
 import { createHash } from 'node:crypto';
 import { RecordReader } from '@barnabas/protocol';
 import type { PlannedBatch } from '../append-plan.js';
 
-/** Of each log; a key that was dropped is looked up again. */
+/** The limit per log. An evicted key is looked up again. */
 const MAX_KEYS = 10_000;
 /** Longer keys are kept as a hash. */
 const MAX_KEY_BYTES = 64;
@@ -21,16 +21,16 @@ interface Search {
 }
 
 export class KnownKeys {
-  /** The longest unused first. */
+  /** Least recently used first. */
   readonly #last = new Map<string, number>();
   readonly #searches = new Map<string, Search>();
 
-  /** Undefined where it is not known. */
+  /** Returns undefined if the key is not cached. */
   get(key: Uint8Array): number | undefined {
     return this.#last.get(idOf(key));
   }
 
-  /** Batches stand in the log. */
+  /** Updates the cache after an append. */
   appended(batches: readonly PlannedBatch[]): void {
     if (this.#last.size + this.#searches.size === 0) return;
     for (const { header, bytes } of batches) {
@@ -43,7 +43,7 @@ export class KnownKeys {
     }
   }
 
-  /** A record is gone, which may have been the key's last: a tombstone. */
+  /** Handles the removal of a record, which may have been the key's last one if it was a tombstone. */
   removed(key: Uint8Array, offset: number): void {
     if (this.#last.size + this.#searches.size === 0) return;
     const id = idOf(key);

@@ -1,6 +1,6 @@
 /**
- * What a log whose topic has key.index.enable knows of keys: where their records are (key-index.ts), and the last
- * offsets of those that conditions name (known-keys.ts). Compares the keys of the records that the index names.
+ * Key lookups for a log whose topic has key.index.enable. Combines the index (key-index.ts) with the cache of last
+ * offsets for conditions (known-keys.ts), and verifies the keys of the records that the index points to.
  */
 import { BarnabasError, decodeRecords } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
@@ -10,7 +10,7 @@ import type { KeyIndexParts } from './key-index.js';
 import { KnownKeys } from './known-keys.js';
 import type { KeyReadRequest, KeyReadResult } from './types.js';
 
-/** Truncations and aborted transactions make a lookup begin again; a client that tries again has another go. */
+/** The maximum number of attempts. Truncations and aborts restart a lookup, and a client's retry starts afresh. */
 const LOOKUPS = 10;
 
 export class LogKeys {
@@ -33,14 +33,14 @@ export class LogKeys {
     return this.#index.stop();
   }
 
-  /** Batches stand in the log. `isSettled`: nothing among them ends a transaction, and this replica leads. */
+  /** Called after an append. `isSettled` means that this replica is the leader and no batch aborts a transaction. */
   appended(batches: readonly PlannedBatch[], isSettled: boolean): void {
     if (isSettled) this.#known.appended(batches);
     else this.#known.clear();
     this.#index.wake();
   }
 
-  /** The log is about to be cut at the offset; `resume` follows. */
+  /** Pauses indexing before the log is truncated at the offset. Call `resume` afterwards. */
   hold(offset: number): Promise<void> {
     return this.#index.hold(offset);
   }
@@ -59,13 +59,13 @@ export class LogKeys {
     this.#index.removed(key, offset);
   }
 
-  /** Undefined where it is not known in this turn: `learn` it. */
+  /** Returns undefined if the key is not cached. Call `learn` to load it. */
   lastOffsetOf(key: Uint8Array): number | undefined {
     const known = this.#known.get(key);
     return known !== undefined && known < this.parts.log().logStartOffset ? -1 : known;
   }
 
-  /** Makes the last offsets of keys known. */
+  /** Loads the last offsets of the keys into the cache. */
   async learn(keys: readonly Uint8Array[]): Promise<void> {
     for (let lookups = 0; lookups < LOOKUPS; lookups++) {
       const unknown = keys.filter((key) => this.#known.get(key) === undefined);
@@ -100,7 +100,7 @@ export class LogKeys {
     return { records, nextOffset: at };
   }
 
-  /** Offset of the key's last record below the log end as it is now; -1: it has none. */
+  /** The offset of the key's last record below the current log end, or -1 if it has none. */
   async #findLast(key: Uint8Array): Promise<number> {
     const { logEndOffset } = this.parts.log();
     const { life } = this.#index;

@@ -1,7 +1,7 @@
-/** What is asked of the keys of a log, and what is answered. */
+/** The requests and results of key lookups and conditional appends. */
 import type { StoredRecord } from '@barnabas/protocol';
 
-/** Holds when the leader appends, or nothing is appended. */
+/** A condition that must hold when the leader appends. Otherwise nothing is appended. */
 export interface AppendCondition {
   /** The log end offset. */
   readonly endOffset?: number | undefined;
@@ -10,7 +10,7 @@ export interface AppendCondition {
 
 export interface ExpectedKey {
   readonly key: Uint8Array;
-  /** Of the key's last record; -1: it has none. */
+  /** The offset of the key's last record, or -1 if it has none. */
   readonly lastOffset: number;
 }
 
@@ -20,7 +20,7 @@ export interface KeyReadRequest {
   /** Exclusive: the high watermark, or the last stable offset. */
   readonly maxOffset: number;
   readonly maxRecords: number;
-  /** Of keys, values and headers; at least one record is returned. */
+  /** The limit on the total size of keys, values and headers. At least one record is returned. */
   readonly maxBytes: number;
   /** Leaves out records of aborted transactions. For readers below the last stable offset. */
   readonly committedOnly?: boolean;
@@ -29,6 +29,6 @@ export interface KeyReadRequest {
 export interface KeyReadResult {
   /** Keys and values are views of batches that are shared with other readers. */
   readonly records: readonly StoredRecord[];
-  /** Where to read on; the request's maxOffset when nothing is left below it. */
+  /** The offset to continue from, or the request's maxOffset if no records remain below it. */
   readonly nextOffset: number;
 }

@@ -1,11 +1,11 @@
 /**
- * The older part of one log, whose batches are in a remote store and not on this disk any more. Decides what may be
- * copied, what may leave the disk, and reads what has left it. Segment ends stay in the database: time indexes, epochs
- * and aborted transactions are found without the remote store.
+ * Tiered storage for one log. Decides which segments to copy to remote storage and which to delete locally, and reads
+ * those that are only remote. Segment ends stay in the local database, so time indexes, epochs and aborted transactions
+ * are available without remote access.
  *
  * Invariants:
- *   batches leave the disk only where contiguous objects hold the same ones, up to a committed offset;
- *   the checkpoint says where the batches on disk begin before any of them goes.
+ *   - Batches are deleted locally only if contiguous remote objects hold the same batches, up to a committed offset.
+ *   - The local log start offset is checkpointed before any batch below it is deleted.
  * Protocol: docs/protocols/partition-log.md, section 10.
  */
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
@@ -36,17 +36,17 @@ import type { RemoteSegment } from './remote-segment.js';
 
 export interface LogTierParts {
   readonly log: TopicPartition;
-  /** Undefined where this broker has none. */
+  /** Undefined if this broker has no remote storage. */
   readonly remote: RemoteSegments | undefined;
   readonly store: StoreHandle;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
   readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
-  /** Runs when nothing else changes the log's shape. */
+  /** Runs a job serialized with the other structural changes to the log. */
   readonly inTurn: <T>(job: () => Promise<T>) => Promise<T>;
   readonly persist: (localStartOffset: number) => Promise<void>;
-  /** What a log begins with. */
+  /** The segment end that marks the start of a log. */
   readonly emptySegmentEnd: Buffer;
 }
 
@@ -54,13 +54,13 @@ const READ_BYTES = 1024 * 1024;
 
 export class StoredLogTier implements LogTier {
   #segments: readonly RemoteSegment[] | undefined;
-  /** Batches below surely are not on this disk: a crash may have left some that were to go. */
+  /** Batches below this offset are known to be deleted locally. A crash may have interrupted the deletion of others. */
   #clearedTo = 0;
   #hasDeclined = false;
 
   constructor(
     private readonly parts: LogTierParts,
-    /** Batches below are not on this disk. */
+    /** The local log start offset. */
     private local: number,
   ) {}
 
@@ -214,7 +214,7 @@ export class StoredLogTier implements LogTier {
     const [first] = closed;
     if (first === undefined) return;
     await store.use(async (database) => {
-      // The lowest key says where the log begins: its batch goes, so the end of a segment takes its place.
+      // The lowest key defines the log start. Its batch is about to be deleted, so write a segment end in its place.
       if ((await database.get(keyAt(first.baseOffset))) !== undefined) return;
       const begin = { type: 'put', key: encodeKey(first.baseOffset, 'segmentEnd'), value: emptySegmentEnd } as const;
       await database.write([begin], { sync: true });
@@ -238,7 +238,7 @@ export class StoredLogTier implements LogTier {
     this.#clearedTo = end;
   }
 
-  /** The log was cut, or begins elsewhere: what is appended from its end on is on this disk. */
+  /** Called after the log is truncated or restarted. Everything appended from its new end on is local. */
   async cutTo(logEndOffset: number): Promise<void> {
     this.#segments = undefined;
     this.#clearedTo = Math.min(this.#clearedTo, logEndOffset);
@@ -247,7 +247,7 @@ export class StoredLogTier implements LogTier {
     await this.parts.persist(logEndOffset);
   }
 
-  /** For an offset below the local start. */
+  /** Reads at an offset below the local log start. */
   async read(request: ReadRequest): Promise<ReadResult> {
     const { offset, maxBytes, maxOffset, minOneBatch } = request;
     const remote = this.#mustHaveRemote();
@@ -271,7 +271,7 @@ export class StoredLogTier implements LogTier {
     return { batches, nextOffset };
   }
 
-  /** Up to where objects hold this log from its start on, without a gap. */
+  /** The offset up to which remote objects cover this log contiguously from its start. */
   #coveredTo(known: readonly RemoteSegment[]): number {
     let end = this.parts.state().logStartOffset;
     for (const segment of known) {
@@ -280,7 +280,7 @@ export class StoredLogTier implements LogTier {
     return end;
   }
 
-  /** An unclean election may have replaced what a former leader copied. */
+  /** Whether an object matches this log. An unclean election may have replaced what a former leader copied. */
   #isOurs({ endOffset, leaderEpoch }: RemoteSegment): boolean {
     const { epochs, logEndOffset } = this.parts.state();
     return endOffset <= logEndOffset && epochs.epochAt(endOffset - 1) === leaderEpoch;

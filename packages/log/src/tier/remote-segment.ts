@@ -1,19 +1,19 @@
 /**
- * One object of a remote store: a stretch of a partition's log, byte for byte, with an index behind it.
+ * The format of a remote storage object: a byte-for-byte range of a partition's log, followed by an index.
  *
  *   batches, contiguous | for each 256 KiB: base offset (int64), position (uint32) | count (uint32), CRC32C of the index
  *
- * The name says which offsets it has, the leader epoch of its last batch, and where the index begins. Pure.
+ * The object's name encodes its offset range, the leader epoch of its last batch, and the position of the index. Pure.
  */
 import { crc32c } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 
 export interface RemoteSegment {
-  /** Of the object. */
+  /** The object's name. */
   readonly name: string;
   readonly baseOffset: number;
   readonly endOffset: number;
-  /** Of the last batch: a log whose last record below endOffset is of the same epoch holds the same batches. */
+  /** The last batch's epoch. A log whose last record below endOffset has this epoch holds the same batches. */
   readonly leaderEpoch: number;
   readonly batchBytes: number;
 }
@@ -68,7 +68,7 @@ export class SegmentBuilder {
     this.#bytes += batch.length;
   }
 
-  /** Undefined while it has no batch. */
+  /** Returns undefined if no batch was added. */
   build(folder: string): { readonly segment: RemoteSegment; readonly body: Buffer } | undefined {
     if (this.#first === undefined || this.#last === undefined) return undefined;
     const facts = {
@@ -94,7 +94,7 @@ function encodeIndex(entries: readonly IndexEntry[]): Buffer {
   return bytes;
 }
 
-/** What stands behind the batches of an object; undefined where it is damaged. */
+/** Decodes the index that follows an object's batches. Returns undefined if it is corrupt. */
 export function decodeIndex(bytes: Buffer): readonly IndexEntry[] | undefined {
   const trailer = bytes.length - TRAILER_BYTES;
   const count = trailer / ENTRY_BYTES;

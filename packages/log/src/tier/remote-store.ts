@@ -1,8 +1,8 @@
 /**
- * The remote store of a broker: finds the objects of partitions, reads batches out of them, and keeps what was read last.
- * Which records belong there, log-tier.ts decides.
+ * A broker's access to remote storage: lists a partition's objects, reads batches from them, and caches recent reads.
+ * log-tier.ts decides which records to store there.
  *
- * Brokers share the store and need no word of each other: an object's name says what it holds.
+ * Brokers share the store without coordination, because an object's name identifies its contents.
  */
 import type { Metrics } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
@@ -18,7 +18,7 @@ export interface RemoteStoreOptions {
   readonly metrics: Metrics;
 }
 
-/** Bytes of an object that are fetched at once: a reader of old records comes back for the next ones. */
+/** Bytes fetched per request. Reading ahead pays off because a reader of old records usually continues. */
 const FETCH_BYTES = 4 * 1024 * 1024;
 const CACHED_STRETCHES = 16;
 const CACHED_INDEXES = 4096;
@@ -77,7 +77,7 @@ export class RemoteStore implements RemoteSegments {
     this.#indexes.delete(segment.name);
   }
 
-  /** Of a partition that is deleted. */
+  /** Deletes all objects of a deleted partition. */
   async deleteAll(log: TopicPartition): Promise<void> {
     for (const segment of await this.segments(log)) await this.delete(segment);
   }
@@ -100,7 +100,7 @@ export class RemoteStore implements RemoteSegments {
     return index;
   }
 
-  /** Ends where a batch does. */
+  /** Fetches a range that ends at a batch boundary. */
   async #stretch(
     { name, batchBytes }: RemoteSegment,
     index: readonly IndexEntry[],
@@ -133,7 +133,7 @@ export class RemoteStore implements RemoteSegments {
   }
 }
 
-/** Shares a load under way; forgets failures, and the entry that was used longest ago. */
+/** An LRU cache lookup that shares loads in progress and does not cache failures. */
 function remembered<T>(cache: Map<string, Promise<T>>, key: string, most: number, load: () => Promise<T>): Promise<T> {
   const value = cache.get(key) ?? load();
   cache.delete(key);
