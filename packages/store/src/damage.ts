@@ -1,10 +1,11 @@
 /**
- * Looks for damage in a database's small files before LevelDB opens it, and makes one that is damaged usable again
- * when its owner says so.
+ * Checks a database's small files for corruption before LevelDB opens it, and salvages a corrupt database at its
+ * owner's request.
  *
- * LevelDB passes over what it cannot read in a write-ahead file, forgets what it held, and gives the file up. So each
- * is read first: they are at most as large as the write buffer, and the tables, which are not read, carry checksums
- * of their own and of what is in them. What a machine that died leaves is no damage (write-ahead-log.ts).
+ * LevelDB skips the unreadable parts of a write-ahead file, loses their contents, and discards the file. These files
+ * are therefore checked first, which is cheap because each is at most the size of the write buffer. Tables are not
+ * read: both they and their contents have checksums. The torn or lost writes of a machine crash do not count as
+ * corruption (write-ahead-log.ts).
  */
 import { copyFile, open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,18 +20,19 @@ import { readLog, writeLog } from './write-ahead-log.js';
 import type { LogContent } from './write-ahead-log.js';
 import { syncFile } from './write-ahead-files.js';
 
-/** Behind the name of a damaged file that is kept beside its successor. LevelDB knows no such name and leaves it alone. */
+/** The suffix of a corrupt file that is kept next to its replacement. LevelDB ignores files with this name. */
 const KEPT = '.damaged';
 
 /**
- * Throws a StoreError of kind 'corrupt' that says which file is damaged. A location without a database is sound.
- * `isBehind`: what its write-ahead files lack is elsewhere, so only flipped bits are damage there.
+ * Throws a StoreError of kind 'corrupt' that names the corrupt file. A location without a database passes. `isBehind`
+ * means that any writes missing from the write-ahead files are stored elsewhere, so only flipped bits count as
+ * corruption in those files.
  */
 export async function mustBeSound(location: string, { isBehind = false } = {}): Promise<void> {
   const current = await readIfThere(join(location, 'CURRENT'));
   if (current === undefined) return mustBeNew(location);
   const manifest = current.toString('latin1');
-  // What else is wrong with it LevelDB says itself.
+  // LevelDB itself reports any other problem with CURRENT.
   if (!/^MANIFEST-\d+\n$/.test(manifest)) return;
   const changes = await readIfThere(join(location, manifest.trim()));
   if (changes === undefined) throw corrupt(location, `${manifest.trim()} is missing`);
@@ -40,7 +42,7 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
     filesOf(content.records.map(({ bytes }) => bytes)) ?? {};
   const all = await readdir(location);
   await checkTableSizes(location, all, tables);
-  // Earlier write-ahead files have become tables, and are not read any more.
+  // Older write-ahead files have been flushed to tables and are no longer read.
   const names = all.filter((name) => isWriteAheadFile(name) && Number.parseInt(name, 10) >= oldest);
   if (oldest > 0 && names.length === 0) throw corrupt(location, 'the file with its latest writes is missing');
   for (const name of names.sort()) {
@@ -52,8 +54,8 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
 }
 
 /**
- * Makes a damaged database one that can be opened, with everything in it that is intact. What was damaged is kept
- * beside it. Its owner has to find out what is missing.
+ * Repairs a corrupt database so that it opens with all its intact data. Corrupt files are kept alongside it. The owner
+ * must determine what is missing.
  */
 export async function salvage(location: string): Promise<void> {
   for (const name of (await readdir(location)).filter(isWriteAheadFile)) {
@@ -80,7 +82,7 @@ export async function salvage(location: string): Promise<void> {
     await database.close();
   } catch (error) {
     if (toStoreError(error, location).kind !== 'corrupt') throw error;
-    // Finds tables and write-ahead files without the list of them.
+    // Rebuilds the database from its tables and write-ahead files, without the MANIFEST.
     await Level.repair(location);
     await syncFile(location, 'all');
   }
@@ -119,9 +121,9 @@ function corrupt(location: string, why: string, neighbours?: Neighbours): StoreE
   return new StoreError('corrupt', text, location, neighbours === undefined ? {} : { neighbours });
 }
 
-/** What the writes before and behind the damage put. */
+/** The entries that were written immediately before and after the corruption. */
 function neighboursOf({ records }: LogContent, from: number): Neighbours {
-  // The empty key has the data key of an encrypted database (encryption/encrypted-store.ts).
+  // The empty key holds the data key of an encrypted database (encryption/encrypted-store.ts).
   const puts = (some: LogContent['records']) =>
     some.flatMap(({ bytes }) => putsOf(bytes) ?? []).filter(({ key }) => key.length > 0);
   const before = puts(records.filter(({ at }) => at < from)).at(-1);
@@ -129,7 +131,7 @@ function neighboursOf({ records }: LogContent, from: number): Neighbours {
   return { ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) };
 }
 
-/** Without CURRENT LevelDB begins a new database, whatever is there. */
+/** Without CURRENT, LevelDB would create a new database regardless of the existing files. */
 async function mustBeNew(location: string): Promise<void> {
   const names = (await unlessMissing(readdir(location))) ?? [];
   const table = names.find((name) => isTable(name) || isValueFile(name));

@@ -1,27 +1,27 @@
-/** Why a store refused. The message says what to do; callers act on the kind. */
+/** The reason that a store operation failed. Callers act on the kind, and the message gives the remedy. */
 import type { Entry, KeyRange } from './types.js';
 
 export type StoreErrorKind =
-  /** Another process, or this one, has it open. */
+  /** The store is already open in this or another process. */
   | 'locked'
-  /** The location, or a part of its path, is something else than a directory. */
+  /** The location, or a component of its path, is not a directory. */
   | 'not-a-directory'
-  /** There is no store at the location and none may be made. */
+  /** No store exists at the location, and creating one is not allowed. */
   | 'not-found'
-  /** What is on disk cannot be understood. */
+  /** The data on disk is corrupt or unrecognized. */
   | 'corrupt'
-  /** It is encrypted, and the key is missing or another. Nothing is damaged. */
+  /** The store is encrypted, and the key is missing or wrong. The data is intact. */
   | 'wrong-key'
   /** The disk is full. */
   | 'no-space'
   /** The process or the machine has run out of file descriptors or memory. Nothing is wrong with the disk. */
   | 'no-resources'
-  /** The operating system refused a read or a write. */
+  /** The operating system reported a read or write error. */
   | 'io'
   /** The store is closed. */
   | 'closed';
 
-/** What was put directly before and behind writes that are lost, as far as it is known. */
+/** The entries written immediately before and after lost writes, if known. */
 export interface Neighbours {
   readonly before?: Entry;
   readonly after?: Entry;
@@ -29,9 +29,9 @@ export interface Neighbours {
 
 export class StoreError extends Error {
   override readonly name = 'StoreError';
-  /** Of 'corrupt', where writes are lost between others. */
+  /** For 'corrupt' errors: the entries around the lost writes. */
   readonly neighbours: Neighbours | undefined;
-  /** Of 'corrupt', where the keys are intact and their values are lost. */
+  /** For 'corrupt' errors: the range of intact keys whose values are lost. */
   readonly lostKeys: KeyRange | undefined;
   constructor(
     readonly kind: StoreErrorKind,

@@ -1,20 +1,20 @@
-/** Finds the single flipped bit by which some bytes differ from their CRC32C. Pure. */
+/** Locates a single flipped bit from a CRC32C mismatch. Pure. */
 import { crc32c } from '@barnabas/protocol';
 
-/** What a byte alone makes of an empty register. */
+/** The CRC register after each byte value, starting from zero. */
 const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => crc32c(Uint8Array.of(byte)) ^ crc32c(Uint8Array.of(0)));
-/** The byte by the highest byte of its entry: no two are the same. */
+/** Maps the high byte of a table entry, which is unique, back to its index. */
 const BYTE_OF = new Uint8Array(256);
 TABLE.forEach((entry, byte) => {
   BYTE_OF[entry >>> 24] = byte;
 });
-/** What a single flipped bit makes of the register, right behind its byte. */
+/** The register difference that each single-bit flip causes immediately after its byte. */
 const FLIPS = new Map(Array.from({ length: 8 }, (_, bit) => [at(TABLE, 1 << bit), 1 << bit]));
 
 /**
- * CRCs are linear: the difference of two depends on the flipped bits alone. Takes the bytes behind the flipped one
- * back out of it, one after the other, until it is that of a single bit. Another damage looks like that once in
- * 2^32 for each bit covered.
+ * CRCs are linear, so the difference between two depends only on the flipped bits. This function rewinds the difference
+ * one byte at a time until it matches a single-bit flip. Other corruption matches by chance with a probability of 2^-32
+ * per bit covered.
  */
 export function findFlippedBit(
   bytes: Uint8Array,

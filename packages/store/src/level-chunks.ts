@@ -10,7 +10,7 @@ import type { Level } from './level.js';
 import { codeOf } from './level-errors.js';
 import type { Entry, KeyRange, ReadOptions } from './types.js';
 
-/** Entries fetched in one trip to the thread pool at most; the binding reserves memory for this many. */
+/** The maximum number of entries per thread pool call. The binding reserves memory for this many. */
 const ENTRIES_PER_TRIP = 1024;
 const EMPTY = Buffer.alloc(0);
 
@@ -48,7 +48,7 @@ export async function readChunk(database: Level, options: ReadOptions, snapshot?
   }
 }
 
-/** What remains of a read after a chunk that was not its last. */
+/** The options for reading the rest of a range after a chunk. */
 export function remainder(options: ReadOptions, entries: readonly Entry[]): ReadOptions {
   const lastKey = entries.at(-1)?.key ?? EMPTY;
   return {

@@ -1,6 +1,6 @@
 /**
- * LevelDB's and the file system's refusals as StoreErrors. LevelDB 1.20 tells most of them apart only
- * in its text, so the texts are matched here and nowhere else.
+ * Converts LevelDB and file system errors to StoreErrors. LevelDB 1.20 distinguishes most errors only by their
+ * messages, which are matched here and nowhere else.
  */
 import { StoreError } from './errors.js';
 import type { StoreErrorKind } from './errors.js';
@@ -12,7 +12,7 @@ interface Rule {
 }
 
 const RULES: readonly Rule[] = [
-  // First: the binding reports any failure to open the LOCK file as LEVEL_LOCKED.
+  // This rule comes first, because the binding reports any failure to open the LOCK file as LEVEL_LOCKED.
   {
     kind: 'no-resources',
     matches: (code, text) =>
@@ -60,12 +60,12 @@ interface ErrorLike {
   readonly cause?: unknown;
 }
 
-/** By shape: an error of the file system or a native module need not be of this realm's Error class. */
+/** Checks the shape, because errors from the file system or a native module may belong to another realm. */
 function isErrorLike(value: unknown): value is ErrorLike {
   return typeof value === 'object' && value !== null && 'message' in value && typeof value.message === 'string';
 }
 
-/** abstract-level wraps what made an open fail, and says only "not open" itself: the innermost cause counts. */
+/** abstract-level wraps the cause of a failed open in a generic "not open" error, so use the innermost cause. */
 function innermost(error: unknown): { code: string; text: string } {
   if (!isErrorLike(error)) return { code: '', text: String(error) };
   if (isErrorLike(error.cause)) return innermost(error.cause);

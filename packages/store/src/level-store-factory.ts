@@ -22,10 +22,10 @@ const DEFAULTS = { writeBufferBytes: 8 * MIB, cacheBytes: 256 * 1024 };
 /** Larger blocks mean fewer index entries; batches are usually larger than a block anyway. */
 const BLOCK_BYTES = 16 * 1024;
 
-/** Tables held open by one database: a broker has many databases, and logs are read in few places at a time. */
+/** The tables that one database keeps open. A broker has many databases, and each log has few readers at a time. */
 const MAX_OPEN_FILES = 128;
 
-/** A live owner may replace files while they are copied; then the copy starts again. */
+/** A running owner may replace files during the copy, which then restarts. */
 const COPY_ATTEMPTS = 3;
 
 export const levelStoreFactory: StoreFactory = {
@@ -45,7 +45,7 @@ export const levelStoreFactory: StoreFactory = {
         } catch (error) {
           if (attempt === COPY_ATTEMPTS) {
             if (toStoreError(error, location).kind !== 'corrupt') throw toStoreError(error, location);
-            // A picture of a damaged store shows what is intact.
+            // A read-only copy of a corrupt store exposes the intact data.
             await salvage(scratch);
             return new LevelStore(await openDatabase(scratch, { createIfMissing: false }), discard);
           }
@@ -61,7 +61,7 @@ export const levelStoreFactory: StoreFactory = {
 
   async destroy(location: string): Promise<void> {
     try {
-      // LevelDB looks at the lock; the rest of the directory goes with its files.
+      // Level.destroy checks the lock. The rest of the directory is removed afterwards.
       await Level.destroy(location);
       await rm(location, { recursive: true, force: true });
       await syncFile(dirname(location), 'all');
@@ -152,7 +152,7 @@ export const levelStoreFactory: StoreFactory = {
     return new DiskJournalFiles(join(directory, 'journal'));
   },
 
-  /** LevelDB begins a new MANIFEST each time, and CURRENT names it. */
+  /** LevelDB starts a new MANIFEST at each open, and CURRENT names it. */
   async stampOf(location: string): Promise<string | undefined> {
     try {
       return (await readFile(join(location, 'CURRENT'), 'latin1')).trim();
@@ -167,7 +167,7 @@ async function openDatabase(location: string, options: OpenOptions): Promise<Lev
   const createIfMissing = options.createIfMissing ?? true;
   try {
     if (createIfMissing) await makeDirectory(location);
-    // Before there is a database: it opens by itself, and gives damaged files up.
+    // Check before constructing the database, which opens automatically and discards corrupt files.
     await mustBeSound(location, options);
   } catch (error) {
     throw toStoreError(error, location);

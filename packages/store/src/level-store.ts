@@ -1,9 +1,10 @@
 /**
- * The key-value port over LevelDB (level.ts).
+ * The key-value port implemented on LevelDB (level.ts).
  *
- * Owns: what "on disk" means for a database, and that a failed write or sync is final. Errors leave as StoreErrors.
+ * Defines when a database's writes are durable, and makes a failed write or sync final. All errors are thrown as
+ * StoreErrors.
  *
- * Invariant: #unsynced is true whenever a write may not be on disk (KV4 of types.ts rests on it).
+ * Invariant: #unsynced is true whenever a write may not be on disk (KV4 of types.ts depends on this).
  */
 import { statSync } from 'node:fs';
 import type { BatchOperation } from 'classic-level';
@@ -15,14 +16,14 @@ import { toStoreError } from './level-errors.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from './types.js';
 import { newestLogFile, syncFile, syncLogFiles } from './write-ahead-files.js';
 
-/** File times advance in ticks, so a directory that changed this recently may change again with the same time. */
+/** File times have limited resolution, so a directory modified this recently may change again with the same time. */
 const FILE_TIME_TICK_MS = 20;
 
-/** From here on LevelDB's chained batch takes a third of the time, since it copies no operation. */
+/** From this many operations, LevelDB's chained batch takes a third of the time because it copies none of them. */
 const MANY_OPERATIONS = 32;
 
 const LOWEST = Buffer.alloc(0);
-/** Above every key in use; LevelDB's range calls take no open end. */
+/** Higher than every key in use. LevelDB's range calls do not accept an open end. */
 const HIGHEST = Buffer.alloc(64, 0xff);
 
 type LevelOperation = BatchOperation<Level, Uint8Array, Uint8Array>;
@@ -30,14 +31,14 @@ type LevelOperation = BatchOperation<Level, Uint8Array, Uint8Array>;
 export class LevelStore implements KeyValueStore {
   readonly #latch = new FailureLatch();
   #unsynced: boolean;
-  /** Syncs run one at a time: of two concurrent ones, only one might be told of a failure. */
+  /** Syncs run one at a time, because a failure might be reported to only one of two concurrent syncs. */
   #syncing: Promise<unknown> = Promise.resolve();
   /** The directory's modification time when its names were last synced. */
   #namesSyncedAt: number | undefined;
-  /** Changes begun so far, and those of them on their way. */
+  /** The number of changes started so far, and the number still in flight. */
   #changes = 0;
   #changing = 0;
-  /** They take several calls of the database, which it must stay open for. */
+  /** Compactions in progress. Each makes several calls, during which the database must stay open. */
   readonly #compactions = new Set<Promise<void>>();
   #closing: Promise<void> | undefined;
 
@@ -92,9 +93,8 @@ export class LevelStore implements KeyValueStore {
     return this.#guard(async () => {
       const { sync } = options;
       if (operations.length === 0) return sync !== false ? this.#syncAll() : undefined;
-      // LevelDB's own sync covers only the log file it writes to now. Writes that went to an earlier
-      // file, whose table is not finished yet, would be overtaken: so earlier unsynced writes are
-      // synced file by file.
+      // LevelDB's own sync covers only the current log file. It could overtake writes in an earlier file whose table is
+      // not finished, so earlier unsynced writes are synced file by file.
       const simple = sync === 'this' || (sync && !this.#unsynced);
       await this.#change(simple, async () => {
         await this.#batch(operations, simple);
@@ -163,16 +163,15 @@ export class LevelStore implements KeyValueStore {
   }
 
   /**
-   * Moves what has been written so far from memory to tables, which is all that a compaction looks at. LevelDB begins
-   * each compaction with that, but leaves it out when another write is on its way at the same moment. Once it is done,
-   * writes go to a new log file.
+   * Flushes the memtable, because a compaction considers only tables. LevelDB normally does this at the start of a
+   * compaction, but skips it if another write is in flight. A new log file shows that the flush has happened.
    */
   async #makeTables(): Promise<void> {
     const before = await newestLogFile(this.location);
     while (true) {
       await this.database.compactRange(HIGHEST, HIGHEST);
       if ((await newestLogFile(this.location)) !== before) return;
-      // Fails where the database can write no more; a compaction would not say so.
+      // This write fails if the database is no longer writable, which a compaction would not report.
       await this.#change(false, () => this.database.del(HIGHEST));
     }
   }

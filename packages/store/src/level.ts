@@ -1,4 +1,4 @@
-/** LevelDB as `level` opens it in Node. Its own type leaves out what browsers lack. */
+/** The LevelDB class that `level` provides in Node. The package's own type omits the features that browsers lack. */
 import type { ClassicLevel } from 'classic-level';
 import { Level as LevelOfAnyPlatform } from 'level';
 

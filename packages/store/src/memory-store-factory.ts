@@ -59,7 +59,7 @@ export class MemoryStoreFactory implements StoreFactory {
     return this.#disks.get(location)?.sizeInBytes ?? 0;
   }
 
-  /** Memory is no disk. */
+  /** Memory stores have no disk. */
   async diskOf(): Promise<undefined> {
     return undefined;
   }
@@ -99,7 +99,7 @@ export class MemoryStoreFactory implements StoreFactory {
     return [...this.#disks.keys()];
   }
 
-  /** The machine dies, with everything on it. */
+  /** Simulates a machine crash for all stores. */
   crash(random?: Random, options: { readonly holes?: boolean } = {}): void {
     this.#life++;
     for (const [location, disk] of this.#disks) {
@@ -142,7 +142,7 @@ export class MemoryStoreFactory implements StoreFactory {
   }
 }
 
-/** What is appended is on disk at once; nothing is after the machine has died. */
+/** Appends are durable immediately, and fail once the machine has crashed. */
 class MemoryJournalFiles implements JournalFiles {
   constructor(
     private readonly files: Map<string, Buffer[]>,

@@ -1,8 +1,9 @@
 /**
- * The key-value port in memory, for tests and the simulator: what LevelDB may do, made to happen.
+ * An in-memory implementation of the key-value port for tests and the simulator, which can reproduce LevelDB's failure
+ * modes.
  *
- * Owns: contents as written and contents as on disk, which differ by the writes not yet synced;
- * crash(), which forgets unsynced writes; faults on request. No time, no randomness of its own.
+ * It tracks both the written and the durable contents, which differ by the unsynced writes. crash() drops unsynced
+ * writes, and faults can be injected. It uses no time or randomness of its own.
  */
 import type { Random } from '@barnabas/common';
 import { deferred } from '@barnabas/common';
@@ -12,13 +13,13 @@ import { SortedEntries } from './sorted-entries.js';
 import type { MemoryFile } from './value-files/memory-value-files.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from './types.js';
 
-/** What survives a store: shared by the stores opened one after the other at a location. */
+/** The data that outlives a store, shared by the stores opened successively at one location. */
 export class MemoryDisk {
-  /** What a process sees. */
+  /** The contents that a process sees. */
   readonly written = new SortedEntries();
-  /** What a machine that lost its power sees. */
+  /** The contents that survive a power loss. */
   readonly synced = new SortedEntries();
-  /** What is in the first and not in the second, in order, by atomic write. */
+  /** The atomic writes that are in `written` but not in `synced`, in order. */
   unsynced: (readonly StoreOperation[])[] = [];
   readonly valueFiles = new Map<string, MemoryFile>();
   #hasFailedSync = false;
@@ -30,8 +31,8 @@ export class MemoryDisk {
   }
 
   /**
-   * After a failed sync, opening a LevelDB writes again whatever it can read. With `isEvicted` the page cache has
-   * dropped the pages by then, and their writes are gone.
+   * Models reopening after a failed sync, when LevelDB rewrites whatever it can read. With `isEvicted`, the page cache
+   * has dropped the pages by then and their writes are lost.
    */
   recoverFailedSync(isEvicted: () => boolean): void {
     if (!this.#hasFailedSync) return;
@@ -44,9 +45,8 @@ export class MemoryDisk {
   }
 
   /**
-   * The machine dies. Of the writes that were not synced a prefix survives, its length chosen by
-   * `random` (none without it). With `holes`, each of them survives or not on its own: what a disk
-   * does that writes pages back in any order.
+   * Simulates a machine crash. A prefix of the unsynced writes survives, with its length chosen by `random` (empty
+   * without it). With `holes`, each write survives independently, as when pages are written back in any order.
    */
   crash(random?: Random, options: { readonly holes?: boolean } = {}): void {
     const kept = random === undefined ? 0 : random.below(this.unsynced.length + 1);
@@ -60,7 +60,7 @@ export class MemoryDisk {
     for (const file of this.valueFiles.values()) file.crash(random, options);
   }
 
-  /** What a process sees, all on disk. */
+  /** Returns a fully synced copy of the written contents. */
   copy(): MemoryDisk {
     const copy = new MemoryDisk();
     copy.written.replaceBy(this.written);
@@ -75,7 +75,7 @@ export class MemoryDisk {
     return bytes;
   }
 
-  /** Rot: changes a stored value in place, on disk and in memory. */
+  /** Simulates bit rot by changing a stored value in place, on disk and in memory. */
   corrupt(key: Uint8Array, change: (value: Buffer) => Buffer): void {
     for (const entries of [this.written, this.synced]) {
       const value = entries.get(key);
@@ -99,7 +99,7 @@ export class MemoryStore implements KeyValueStore {
     private readonly onClosed: () => void = () => undefined,
   ) {}
 
-  /** The next write or sync fails; with `applied`, after it took effect, as when the answer is lost. */
+  /** Makes the next write or sync fail. With `applied` it takes effect first, as if only the response were lost. */
   failNextWrite(options: { readonly applied?: boolean } = {}): void {
     const error = new StoreError('io', `the store at ${this.location} was told to fail`, this.location);
     this.#failures.push({ error, applied: options.applied ?? false });
@@ -115,7 +115,7 @@ export class MemoryStore implements KeyValueStore {
     };
   }
 
-  /** The machine dies: this store is gone, and the disk keeps what MemoryDisk.crash says. */
+  /** Simulates a machine crash, which closes this store. MemoryDisk.crash decides what the disk keeps. */
   crash(random?: Random, options: { readonly holes?: boolean } = {}): void {
     this.disk.crash(random, options);
     this.#crashed = true;
@@ -187,7 +187,7 @@ export class MemoryStore implements KeyValueStore {
     return bytes;
   }
 
-  /** Changes a file beside the store. */
+  /** Changes a value file, subject to this store's injected faults and stalls. */
   changeFile(change: () => void): Promise<void> {
     return this.#change(change);
   }

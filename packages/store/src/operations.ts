@@ -1,4 +1,4 @@
-/** What several stores do with the operations of a write. */
+/** Helpers for write operations, shared by several stores. */
 import type { StoreOperation } from './types.js';
 
 export function copyOf(operation: StoreOperation): StoreOperation {

@@ -1,4 +1,7 @@
-/** An ordered map of byte strings: arrays kept sorted, quick where keys arrive in order. Keeps what it is given: callers copy. */
+/**
+ * An ordered map of byte strings in a sorted array, fast for keys that arrive in order. It retains the buffers that it
+ * is given, so callers must copy them.
+ */
 import { firstNotBefore } from '@barnabas/common';
 import type { Entry, ReadOptions, StoreOperation } from './types.js';
 
@@ -11,7 +14,7 @@ export class SortedEntries {
     return this.#entries.length;
   }
 
-  /** Of keys and values. */
+  /** The total size of keys and values. */
   get sizeInBytes(): number {
     return this.#entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   }
@@ -46,7 +49,7 @@ export class SortedEntries {
 
   /** The index of the first key that is not below the given one. */
   #lowerBound(key: Uint8Array): number {
-    // Keys mostly come in order: look at the end first.
+    // Keys mostly arrive in order, so check the end first.
     const last = this.#entries.at(-1);
     if (last !== undefined && Buffer.compare(last.key, key) < 0) return this.#entries.length;
     return firstNotBefore(this.#entries, (entry) => Buffer.compare(entry.key, key) < 0);

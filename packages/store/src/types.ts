@@ -1,19 +1,19 @@
 /**
- * The key-value port: an ordered map of byte strings on one disk directory.
+ * The key-value port: an ordered map of byte strings in one directory.
  *
- * Owns: what a store promises about order, atomicity and durability. Does not know what keys mean.
+ * Defines a store's ordering, atomicity and durability guarantees. Keys are opaque to it.
  *
- * Promises, the same for every implementation (conformance.test.ts runs against each):
- *   KV1  keys are ordered by their bytes, unsigned;
- *   KV2  a write is atomic: after a crash all of it is there or nothing;
- *   KV3  writes reach the disk in order: what a crash leaves is a prefix of what was written, except
- *        that unsynced writes may also be lost from the middle when the machine (not the process) dies;
+ * Guarantees of every implementation (conformance.test.ts runs against each):
+ *   KV1  keys are ordered by their unsigned bytes;
+ *   KV2  a write is atomic: after a crash, either all or none of it is present;
+ *   KV3  writes reach the disk in order, so a crash leaves a prefix of them, except that a crash of the
+ *        machine (not the process) may also lose unsynced writes from the middle;
  *   KV4  when write(…, {sync: true}) returns, that write is on disk; when sync() returns, so is
  *        everything written before it was called;
- *   KV5  after close(), every call is refused with a StoreError of kind 'closed';
- *   KV6  after a write or sync has failed, every later write and sync fails until the store is opened again. Unsynced
- *        writes may be missing then, as after a power loss (failure-latch.ts);
- *   KV7  a read that cannot access some of its range fails; it never skips entries.
+ *   KV5  after close(), every call is rejected with a StoreError of kind 'closed';
+ *   KV6  after a write or sync has failed, every later write and sync fails until the store is reopened. Unsynced
+ *        writes may then be missing, as after a power loss (failure-latch.ts);
+ *   KV7  a read that cannot access part of its range fails; it never skips entries.
  */
 
 export type StoreOperation =
@@ -21,7 +21,7 @@ export type StoreOperation =
       readonly type: 'put';
       readonly key: Uint8Array;
       readonly value: Uint8Array;
-      /** Where the caller knows the CRC32C of the value's bytes from a place on: it need not be computed again. */
+      /** The CRC32C of the value from byte `from` on, if the caller already has it. Avoids recomputing it. */
       readonly known?: { readonly from: number; readonly crc32c: number };
     }
   | { readonly type: 'del'; readonly key: Uint8Array };
@@ -41,88 +41,89 @@ export interface Entry {
 export interface ReadOptions extends KeyRange {
   /** From the highest key down. */
   readonly reverse?: boolean;
-  /** Leaves values out, which saves their copy. */
+  /** Omits the values, which avoids copying them. */
   readonly keysOnly?: boolean;
-  /** At most this many entries in all. */
+  /** The maximum total number of entries. */
   readonly limit?: number;
-  /** A chunk need not have more entries than this. */
+  /** A hint: a chunk may end after this many entries. */
   readonly chunkEntries?: number;
   /**
-   * Bytes of keys and values after which a chunk ends. The entry that crosses the limit may still be
-   * part of the chunk, and is if it is the first, so every chunk makes progress.
+   * A chunk ends after this many bytes of keys and values. The entry that crosses the limit may be included, and always
+   * is if it is the first, so every chunk makes progress.
    */
   readonly chunkBytes: number;
 }
 
 export interface WriteOptions {
   /**
-   * Required on purpose: forgetting it would lose acknowledged data when the machine dies. 'this' puts this write on
-   * disk, and says nothing of earlier ones that are not: for callers that have those elsewhere.
+   * Deliberately required, because forgetting it would lose acknowledged data in a machine crash. 'this' syncs only
+   * this write and not earlier unsynced ones, for callers that have stored those elsewhere.
    */
   readonly sync: boolean | 'this';
   /**
-   * The operations put keys above all that the store has ever had, and other writes leave these keys alone until this
-   * one is done. So a journal may take the place of a sync. Keys and values must not change until the write is done.
+   * Declares that the operations put keys higher than any the store has ever had, and that no other write touches those
+   * keys until this one completes. A journal can then replace the sync. Keys and values must not be modified until the
+   * write completes.
    */
   readonly appends?: boolean;
-  /** Of a write that appends: what it and later ones put is deleted apart from what is there. */
+  /** For an appending write: starts a key range that will be deleted separately from the existing data. */
   readonly beginsStretch?: boolean;
 }
 
 export interface KeyValueStore {
-  /** Where its files are: for a picture of a store, those of the picture. */
+  /** The location of the store's files or, for a read-only copy, of the copy's files. */
   readonly location?: string;
-  /** Only of a store whose values are encrypted. Its user hashes keys that are made of contents with this secret. */
+  /** Set only for an encrypted store. Callers use this secret to hash keys that are derived from record contents. */
   readonly secret?: Buffer;
   get(key: Uint8Array): Promise<Buffer | undefined>;
-  /** The same at once, on the caller's own thread: for single reads that a computation cannot go on without. */
+  /** A blocking `get`, for single reads that a synchronous computation needs. */
   getSync(key: Uint8Array): Buffer | undefined;
-  /** The first chunk of a range. `done` says that nothing follows it; without it, something may. */
+  /** Reads the first chunk of a range. If `done` is true nothing follows; otherwise more entries may. */
   readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }>;
-  /** The whole range in chunks, as it stood when the iteration began. */
+  /** Reads the whole range in chunks, from a snapshot taken when the iteration starts. */
   read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined>;
   /**
-   * Applies the operations atomically, in their order. Keys and values are copied before it returns.
-   * Of two writes begun without waiting for the first, either may come first.
+   * Applies the operations atomically and in order. Keys and values are copied before it returns. Concurrent writes may
+   * be applied in either order.
    */
   write(operations: readonly StoreOperation[], options: WriteOptions): Promise<void>;
-  /** Puts everything written so far on disk. */
+  /** Syncs everything written so far to disk. */
   sync(): Promise<void>;
   /** Deletes a range from its lowest key up; neither atomic nor synced. */
   clear(range: KeyRange): Promise<void>;
-  /** Takes values in the range that were deleted or replaced before the call off the disk, which frees their space. */
+  /** Purges the range's previously deleted or overwritten values from disk, which frees their space. */
   compactRange(range: KeyRange): Promise<void>;
-  /** Bytes of disk that the range takes, roughly; what is still in the write buffer may be missing. */
+  /** The approximate disk usage of the range, which may exclude data still in the write buffer. */
   approximateSize(range: KeyRange): Promise<number>;
-  /** Waits for calls on their way, then closes. Closing twice does nothing. */
+  /** Waits for calls in flight, then closes the store. Idempotent. */
   close(): Promise<void>;
 }
 
 export interface OpenOptions {
-  /** Bytes gathered in memory before they become a table on disk. Allocated as it fills; up to twice this is held. */
+  /** The bytes buffered in memory before they are flushed to a table. Allocated on demand; up to twice this is held. */
   readonly writeBufferBytes?: number;
-  /** Bytes of cache for blocks read. */
+  /** The size of the block cache. */
   readonly cacheBytes?: number;
-  /** False refuses a location that holds no store. */
+  /** If false, opening fails when the location has no store. */
   readonly createIfMissing?: boolean;
   /**
-   * The latest writes may be missing here, in any pattern that a machine leaves which died, since a journal has them.
-   * Then only what is surely damage is refused.
+   * A journal holds the latest writes, so they may be missing here in any pattern that a machine crash can cause. Only
+   * definite corruption is then rejected.
    */
   readonly isBehind?: boolean;
 }
 
 /** Opens and removes stores by location (a directory path for stores on disk). */
 export interface StoreFactory {
-  /** Refuses a store that has lost writes (StoreError of kind 'corrupt'), but for unsynced ones that a crash took. */
+  /** Rejects with a StoreError of kind 'corrupt' if the store has lost writes, other than unsynced ones in a crash. */
   open(location: string, options?: OpenOptions): Promise<KeyValueStore>;
-  /** Opens a private picture of the store; the location itself is not changed, and need not be unlocked. */
+  /** Opens a private snapshot of the store. The original is not modified, and may be locked. */
   openReadOnly(location: string): Promise<KeyValueStore>;
-  /** Removes the store, which must be closed. Removing what is not there does nothing. */
+  /** Removes the store, which must be closed. Removing a missing store has no effect. */
   destroy(location: string): Promise<void>;
   /**
-   * Makes a damaged store, which must be closed, one that opens with everything in it that is intact. Only for an
-   * owner who has taken note of the loss. Absent where nothing can be damaged.
+   * Repairs a closed, corrupt store so that it opens with all its intact data. Call it only after the owner has
+   * accepted the loss. Absent if the implementation cannot be corrupted.
    */
   salvage?(location: string): Promise<void>;
   /** Names of the stores directly within a directory, sorted; none if the directory is missing. */
@@ -130,16 +131,16 @@ export interface StoreFactory {
   /** Moves a closed store within its directory, durably. */
   rename(from: string, to: string): Promise<void>;
   /**
-   * Copies a store to another place, on another disk if need be, synced. What an earlier call has copied is not copied
-   * again. Only a copy of a closed store is whole: calls before that leave little to the last one. Returns the bytes
-   * that it has copied.
+   * Copies a store to another location, possibly on another disk, and syncs it. Data copied by an earlier call is
+   * skipped. Only a copy of a closed store is complete, but earlier calls leave little for that last one to do. Returns
+   * the number of bytes copied.
    */
   copy(from: string, to: string, signal?: AbortSignal): Promise<number>;
-  /** Bytes of disk that a store takes; 0 if there is none. */
+  /** The store's disk usage in bytes, or 0 if it does not exist. */
   sizeOf(location: string): Promise<number>;
-  /** The disk that a directory is on; undefined where there is none below. */
+  /** The space on a directory's disk, or undefined if no disk backs it. */
   diskOf(directory: string): Promise<DiskSpace | undefined>;
-  /** The same at once, for who must know before a write; undefined also where the disk does not say. */
+  /** A synchronous `diskOf`, for checks before a write. Also undefined if the disk cannot be queried. */
   diskNow?(directory: string): DiskSpace | undefined;
   /** How many files the process may have open; undefined if that is not known. */
   openFilesLimit?(): number | undefined;
@@ -147,15 +148,15 @@ export interface StoreFactory {
   valueFiles?(location: string): ValueFiles | undefined;
   /** Files for a journal that the stores of a directory share. Without them each store syncs for itself. */
   journalFiles?(directory: string): JournalFiles | undefined;
-  /** Differs after each time that the store was opened for writing; undefined if there is none. */
+  /** A value that changes each time the store is opened for writing, or undefined if the store does not exist. */
   stampOf?(location: string): Promise<string | undefined>;
 }
 
-/** The files of one journal, by names that sort as they were made. */
+/** The files of one journal. Their names sort in creation order. */
 export interface JournalFiles {
   list(): Promise<readonly string[]>;
   read(name: string): Promise<Buffer>;
-  /** A new file, on disk with its name. */
+  /** Creates a file and syncs its directory entry. */
   create(name: string): Promise<JournalFile>;
   /** Removes a file durably. */
   remove(name: string): Promise<void>;
@@ -174,32 +175,32 @@ export interface JournalFile {
 
 /** The value files of one store. */
 export interface ValueFiles {
-  /** Their names, in no order; none where there is no store. */
+  /** The file names, in no particular order. Empty if the store does not exist. */
   list(): Promise<readonly string[]>;
-  /** A new file, on disk with its name. */
+  /** Creates a file and syncs its directory entry. */
   create(name: string): Promise<ValueFile>;
-  /** To read, or to end it. */
+  /** Opens a file to read it or to write its end frame. */
   open(name: string): Promise<ValueFile>;
-  /** Fewer bytes where the file has no more. */
+  /** Returns fewer bytes if the file ends first. */
   readSync(name: string, position: number, length: number): Buffer;
   remove(name: string): Promise<void>;
 }
 
 export interface ValueFile {
   size(): Promise<number>;
-  /** Puts the bytes at a place of the file. With `sync` all that was written is on disk then. One call at a time. */
+  /** Writes the bytes at a position. With `sync`, everything written so far is then on disk. One call at a time. */
   write(bytes: readonly Uint8Array[], position: number, options: { readonly sync: boolean }): Promise<void>;
   sync(): Promise<void>;
-  /** Takes off what is behind. */
+  /** Truncates the file to this size. */
   truncate(size: number): Promise<void>;
-  /** Fewer bytes where the file has no more. */
+  /** Returns fewer bytes if the file ends first. */
   read(position: number, length: number): Promise<Buffer>;
   /**
-   * These parts, which ascend, one behind the other in one buffer; fewer bytes where the file has no more. Absent: the file
-   * could not leave out what lies between them without a copy.
+   * Reads parts at ascending positions into one contiguous buffer, which is shorter if the file ends first. Absent if
+   * the implementation cannot skip the gaps without copying.
    */
   readParts?(parts: readonly { readonly position: number; readonly length: number }[]): Promise<Buffer>;
-  /** Once the calls on their way are done. */
+  /** Waits for calls in flight, then closes the file. */
   close(): Promise<void>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * LevelDB's files, as far as syncing and copying them needs to know: NNNNNN.log holds recent writes,
- * NNNNNN.ldb (or .sst) is a finished table that never changes, CURRENT names the MANIFEST.
+ * Syncs and copies LevelDB's files. NNNNNN.log holds recent writes, NNNNNN.ldb (or .sst) is an immutable table, and
+ * CURRENT names the MANIFEST.
  */
 import { constants } from 'node:fs';
 import { copyFile, link, open, readdir, rm, stat, utimes } from 'node:fs/promises';
@@ -18,20 +18,20 @@ export async function syncLogFiles(location: string): Promise<void> {
   await syncFile(location, 'all');
 }
 
-/** The log file that writes go to. Their numbers grow, and have six digits at least. */
+/** The current log file. File numbers increase and have at least six digits. */
 export async function newestLogFile(location: string): Promise<string | undefined> {
   const names = (await readdir(location)).filter((name) => name.endsWith('.log'));
   return names.sort((a, b) => a.length - b.length || (a < b ? -1 : 1)).at(-1);
 }
 
-/** Files that do not change any more once a database has others of their kind. */
+/** Files that no longer change once the database has newer ones of their kind. */
 const isTable = (name: string): boolean => /\.(ldb|sst)$/.test(name) || isValueFile(name);
-/** Files that a database makes again when it is opened. */
+/** Files that a database recreates when it is opened. */
 const isOwn = (name: string): boolean => name === 'LOCK' || name === 'LOG' || name === 'LOG.old';
 
 /**
- * Makes `to` hold the files of a database, synced, and returns the bytes copied. Finished tables that it has are kept. A
- * live owner may remove files meanwhile: what is copied is whole only if there is none.
+ * Updates `to` with a database's files, syncs them, and returns the bytes copied. Finished tables already in `to` are
+ * kept. A running owner may remove files meanwhile, so the copy is complete only if the database is closed.
  */
 export async function updateCopy(from: string, to: string, signal?: AbortSignal): Promise<number> {
   const names = (await readdir(from)).filter((name) => !isOwn(name));
@@ -41,7 +41,7 @@ export async function updateCopy(from: string, to: string, signal?: AbortSignal)
     signal?.throwIfAborted();
     const [source, target] = [join(from, name), join(to, name)];
     const [file, copy] = [await fileAt(source), await fileAt(target)];
-    // A database that is opened again may use the number of a table that it had not finished: for another one.
+    // A reopened database may reuse the number of an unfinished table for a different one.
     const isKnown = isTable(name) && file?.size === copy?.size && file?.changedMs === copy?.changedMs;
     if (file === undefined || isKnown) continue;
     const isThere = await copyFile(source, target, constants.COPYFILE_FICLONE).then(
@@ -60,7 +60,7 @@ export async function updateCopy(from: string, to: string, signal?: AbortSignal)
   return copied;
 }
 
-/** Bytes of the files of a database. */
+/** The total size of a database's files in bytes. */
 export async function sizeOfDatabase(location: string): Promise<number> {
   const names = await readdir(location).catch((error: unknown) => {
     if (codeOf(error) === 'ENOENT') return [];
@@ -70,7 +70,7 @@ export async function sizeOfDatabase(location: string): Promise<number> {
   return files.reduce((sum, file) => sum + (file?.size ?? 0), 0);
 }
 
-/** Undefined for a file that is gone. */
+/** Returns undefined if the file does not exist. */
 async function fileAt(path: string): Promise<{ readonly size: number; readonly changedMs: number } | undefined> {
   try {
     const { size, mtimeMs } = await stat(path);
@@ -81,13 +81,13 @@ async function fileAt(path: string): Promise<{ readonly size: number; readonly c
   }
 }
 
-/** Copies a database's files; finished tables are linked where the file system can. */
+/** Copies a database's files, using hard links for finished tables if the file system allows it. */
 export async function copyDatabase(from: string, to: string): Promise<void> {
   const names = await readdir(from);
   const rank = (name: string): number =>
     isValueFile(name) ? 0 : name === 'CURRENT' ? 1 : name.startsWith('MANIFEST') ? 2 : 3;
-  // CURRENT and MANIFEST before the files that they name: what a live owner removes meanwhile then fails the copy
-  // visibly, instead of being left out of it. Value files before what leads to them, and those that are new behind it.
+  // Copy CURRENT and MANIFEST before the files that they name, so that a file removed by a running owner makes the copy
+  // fail instead of being omitted. Copy value files before the pointers to them, and any new ones afterwards.
   const sorted = names.sort((a, b) => rank(a) - rank(b));
   await copyFiles(from, to, sorted);
   const copied = new Set(names);
@@ -115,7 +115,7 @@ async function linkOrCopy(from: string, to: string): Promise<void> {
   }
 }
 
-/** Syncs a file, or a directory's list of names ('all'). What is not there any more needs no sync. */
+/** Syncs a file, or a directory's entries ('all'). A missing path is ignored. */
 export async function syncFile(path: string, what: 'data' | 'all'): Promise<void> {
   const file = await open(path, 'r').catch((error: unknown) => {
     if (codeOf(error) === 'ENOENT') return undefined;

@@ -1,20 +1,19 @@
 /**
- * LevelDB's log format, as its write-ahead files (NNNNNN.log) and its MANIFEST have it: reads the intact
- * records of a file and says what is wrong with the rest. Pure.
+ * LevelDB's log format, used by its write-ahead files (NNNNNN.log) and its MANIFEST. Reads a file's intact records and
+ * classifies the faults in the rest. Pure.
  *
  *   block     32 KiB; the last one may be shorter; fewer than 7 bytes left at its end are padding
  *   fragment  masked CRC32C of type and data (u32), length of the data (u16), type (u8), data; little-endian
  *   type      1 a whole record, 2 its first, 3 a middle, 4 its last fragment
  *
- * LevelDB itself drops the rest of a block after a fragment that it cannot read, and says nothing. What it would
- * drop is one of three things:
+ * LevelDB silently drops the rest of a block after an unreadable fragment. The dropped data is one of three kinds:
  *
- *   torn      no record begins behind it, and the file ends early or a sector in it is empty: the last write of a
- *             machine that died. It was never synced
- *   lost      records follow, and a sector in it is empty: pages that never reached the disk, of writes that were
- *             not synced
- *   damaged   anything else: the disk does not hold what was written. So is each fragment that one bit explains,
- *             whatever is empty in it
+ *   torn      no record starts after it, and the file ends early or a sector in it is all zeros: the last
+ *             write before a machine crash, which was never synced
+ *   lost      records follow, and a sector in it is all zeros: pages of unsynced writes that never reached
+ *             the disk
+ *   damaged   anything else: the disk does not hold what was written. This includes any fragment whose error
+ *             a single flipped bit explains, even if it contains zeroed sectors
  */
 import { crc32c } from '@barnabas/protocol';
 import { findFlippedBit } from './flipped-bit.js';
@@ -30,7 +29,7 @@ export interface Fault {
 }
 
 export interface LogContent {
-  /** Intact records in their order; those of one fragment are views of the file. */
+  /** The intact records in order. Single-fragment records are views of the file. */
   readonly records: readonly { readonly at: number; readonly bytes: Buffer }[];
   readonly faults: readonly Fault[];
 }
@@ -38,7 +37,7 @@ export interface LogContent {
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const TYPE_AT = 6;
-/** What a disk writes whole or not at all. */
+/** The unit that a disk writes atomically. */
 const SECTOR_BYTES = 512;
 const MASK_DELTA = 0xa282ead8;
 
@@ -55,16 +54,19 @@ interface Fragment {
   readonly end: number;
 }
 
-/** Reads all of a file. With `isBehind` what no flipped bit explains is lost: pages may have been written back half full. */
+/**
+ * Reads a whole file. With `isBehind`, only flipped bits count as damage, because pages may have been written back half
+ * full.
+ */
 export function readLog(file: Buffer, { isBehind = false } = {}): LogContent {
   const records: { at: number; bytes: Buffer }[] = [];
   const gaps: Gap[] = [];
-  /** Fragments of the record that has begun. */
+  /** The fragments of the current record. */
   let open: Fragment[] = [];
   const addGap = (from: number, to: number, unreadable?: number): void => {
     const last = gaps.at(-1);
     const unreadables = unreadable === undefined ? [] : [unreadable];
-    // Nothing but padding between them: one gap.
+    // Merge gaps that are separated only by padding.
     if (last !== undefined && from - last.to < HEADER_BYTES) {
       last.to = to;
       last.unreadable.push(...unreadables);
@@ -88,7 +90,7 @@ export function readLog(file: Buffer, { isBehind = false } = {}): LogContent {
     const { type } = fragment;
     const isBeginning = type === WHOLE || type === FIRST;
     if (isBeginning && begun !== undefined) addGap(begun, fragment.at);
-    // The rest of a record whose beginning is gone.
+    // This is the remainder of a record whose first fragment is missing.
     if (!isBeginning && begun === undefined) addGap(fragment.at, fragment.end);
     else open = isBeginning ? [fragment] : [...open, fragment];
     const [first] = open;
@@ -167,7 +169,7 @@ export function offsetInRecord(recordAt: number, position: number): number {
 interface Gap {
   from: number;
   to: number;
-  /** Where fragments cannot be read; empty where some of a record's are lacking. */
+  /** The positions of unreadable fragments. Empty if some of a record's fragments are simply missing. */
   readonly unreadable: number[];
 }
 
@@ -184,7 +186,7 @@ function leftInBlock(position: number): number {
   return BLOCK_BYTES - (position % BLOCK_BYTES);
 }
 
-/** Undefined where no intact fragment begins. */
+/** Returns undefined if no intact fragment starts at the position. */
 function fragmentAt(file: Buffer, at: number, length = lengthAt(file, at)): Fragment | undefined {
   const end = at + HEADER_BYTES + length;
   if (end > blockEnd(file, at)) return undefined;
@@ -193,7 +195,7 @@ function fragmentAt(file: Buffer, at: number, length = lengthAt(file, at)): Frag
   return file.readUInt32LE(at) === mask(crc32c(file.subarray(at + 6, end))) ? { type, at, end } : undefined;
 }
 
-/** As the header says; Infinity where there is no whole header. */
+/** The length in the header, or Infinity if the header is incomplete. */
 function lengthAt(file: Buffer, at: number): number {
   return at + HEADER_BYTES > file.length ? Infinity : file.readUInt16LE(at + 4);
 }
@@ -202,14 +204,14 @@ function blockEnd(file: Buffer, at: number): number {
   return Math.min(file.length, at + leftInBlock(at));
 }
 
-/** Where reading goes on behind a fragment that cannot be read: at the next intact one of its block, or at the next block. */
+/** Where to resume after an unreadable fragment: the next intact fragment in its block, or else the next block. */
 function nextFragment(file: Buffer, at: number): number {
   const end = blockEnd(file, at);
-  // Where its length is right, that is exactly behind it.
+  // If the length field is correct, the next fragment follows immediately.
   const behind = at + HEADER_BYTES + lengthAt(file, at);
   if (behind < end && fragmentAt(file, behind) !== undefined) return behind;
   for (let next = at + 1; next + HEADER_BYTES <= end; next++) {
-    // Mostly there are zeros, and none of them is a type.
+    // Fast path: most of these bytes are zero, which is not a valid type.
     if (file[next + TYPE_AT] !== 0 && fragmentAt(file, next) !== undefined) return next;
   }
   return end;
@@ -227,7 +229,7 @@ function kindOf(file: Buffer, gap: Gap, isFollowed: boolean, isBehind: boolean):
   return !isFollowed && gap.unreadable.every((at) => isCutOff(file, at)) ? 'torn' : 'damaged';
 }
 
-/** Where the file ends within a sector, what is there of it counts: a file grows before its new pages are written. */
+/** A partial sector at the end of the file also counts, because a file grows before its new pages are written. */
 function hasEmptySector(file: Buffer, { from, to }: Gap): boolean {
   for (let at = Math.ceil(from / SECTOR_BYTES) * SECTOR_BYTES; at < to; at += SECTOR_BYTES) {
     const end = Math.min(at + SECTOR_BYTES, file.length);
@@ -244,7 +246,7 @@ function isCutOff(file: Buffer, at: number): boolean {
   return type >= WHOLE && type <= LAST && at + size > file.length && size <= leftInBlock(at);
 }
 
-/** One bit of the fragment is all that is wrong with it. */
+/** Whether a single flipped bit explains the fragment's corruption. */
 function isFlipped(file: Buffer, at: number): boolean {
   if (at + HEADER_BYTES > file.length) return false;
   const length = lengthAt(file, at);

@@ -1,10 +1,10 @@
 /**
- * What the records of LevelDB's files say: a write-ahead record is one atomic write, a record of a MANIFEST one change
- * of the set of files. Pure. Both were checked against their CRC before.
+ * Parses the records in LevelDB's files. A write-ahead record is one atomic write, and a MANIFEST record is one change
+ * to the set of files. Pure. The records' CRCs have already been verified.
  *
  *   write   sequence (u64), count (u32), then for each operation: 1 key value, or 0 key
- *   change  fields, each a tag and its content: 2 log number, 9 earlier log number, and others
- * Numbers are little-endian; keys, values and tags have varints before them.
+ *   change  fields, each a tag and its content: 2 log number, 9 previous log number, and others
+ * Numbers are little-endian. Tags are varints, and keys and values have a varint length prefix.
  */
 import type { Entry } from './types.js';
 
@@ -18,7 +18,7 @@ const DELETED_TABLE = 6;
 /** Level, number, size, smallest key, largest key. */
 const NEW_TABLE = 7;
 
-/** What the write puts, in its order. Undefined for what this is not. */
+/** The entries that a write puts, in order. Returns undefined if the record is not a valid write. */
 export function putsOf(record: Buffer): Entry[] | undefined {
   const reader = new Reader(record, OPERATIONS_AT);
   const puts: Entry[] = [];
@@ -83,7 +83,7 @@ export function filesOf(changes: readonly Buffer[]): ManifestFiles | undefined {
   return { logNumber, tables };
 }
 
-/** Passes over a field; false for a tag that is not known. */
+/** Skips a field. Returns false for an unknown tag. */
 function skip(reader: Reader, tag: number): boolean {
   switch (tag) {
     case 1: // comparator
@@ -103,7 +103,7 @@ function skip(reader: Reader, tag: number): boolean {
   }
 }
 
-/** Reading too far gives zeros and is remembered. */
+/** Reading past the end returns zeros and sets `hasFailed`. */
 class Reader {
   hasFailed = false;
 

@@ -1,10 +1,10 @@
 /**
- * Objects that are encrypted, over any other object store. Those from before stay readable.
+ * Encrypts the objects of any other object store. Existing plaintext objects remain readable.
  *
  *   mark (4) | length of the wrapped data key (uint16) | the wrapped data key | zeros up to 256 bytes
  *   pages of 64 KiB, each sealed with its number and the object's name
  *
- * Parts of an object are read by its pages. What makes an object complete is up to its format.
+ * Range reads fetch whole pages. Checking that an object is complete is left to the object's own format.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import { ObjectStoreError } from '../objects/types.js';
@@ -12,18 +12,18 @@ import type { ObjectStore, StoredObject } from '../objects/types.js';
 import type { MasterKeys } from './master-keys.js';
 import { SEAL_BYTES, ValueCipher } from './value-cipher.js';
 
-/** No batch begins so: the first byte of its offset is 0. */
+/** No record batch starts with these bytes, because the first byte of its offset is 0. */
 const MARK = Buffer.from([0xb5, 0x45, 0x4e, 0x43]);
 const HEADER_BYTES = 256;
 const KEY_AT = MARK.length + 2;
 const PAGE_BYTES = 64 * 1024;
 const SEALED_PAGE_BYTES = PAGE_BYTES + SEAL_BYTES;
-/** Other work of the process gets its turn after so many pages. */
+/** Yield to the event loop after this many pages. */
 const PAGES_PER_TURN = 32;
 const KNOWN_OBJECTS = 4096;
 
 export class EncryptedObjects implements ObjectStore {
-  /** By name; undefined for an object in clear text. The longest unused first. */
+  /** Ciphers by object name, least recently used first. Undefined for a plaintext object. */
   readonly #ciphers = new Map<string, ValueCipher | undefined>();
 
   constructor(
@@ -52,7 +52,7 @@ export class EncryptedObjects implements ObjectStore {
     const isKnown = this.#ciphers.has(name);
     const bytes = await this.#read(name, from, to);
     if (bytes !== 'damaged') return bytes;
-    // Another node may have put it again, with another data key.
+    // Another node may have rewritten the object with a different data key.
     this.#ciphers.delete(name);
     const again = isKnown ? await this.#read(name, from, to) : bytes;
     if (again !== 'damaged') return again;
@@ -95,7 +95,7 @@ export class EncryptedObjects implements ObjectStore {
       return known;
     }
     const header = await this.objects.read(name, 0, HEADER_BYTES);
-    // It may come yet.
+    // Do not cache a missing object, which may be created later.
     if (header === undefined) return undefined;
     const isEncrypted = header.length === HEADER_BYTES && header.subarray(0, MARK.length).equals(MARK);
     const cipher = isEncrypted ? this.#unwrap(name, header) : undefined;

@@ -1,16 +1,16 @@
 /**
- * A store whose values are encrypted, over any other. Its data key, wrapped, is the value of the empty key, which sorts
- * before all others and is never shown.
+ * Encrypts the values of any other store. The wrapped data key is stored under the empty key, which sorts first and is
+ * hidden from callers.
  *
- * Keys of the database stay as they are, since their order is what a store is for. Those of partition logs, of the
- * metadata log and of checkpoints are offsets, indexes and ids of topics. Those of the key index are made of records'
- * keys, so the key index mixes `secret` into them. Empty values tell a reader of the disk nothing, and stay empty.
+ * Keys are not encrypted, because their order must be preserved. The keys of partition logs, the metadata log and
+ * checkpoints are offsets, indexes and topic ids. The key index derives its keys from record keys, so it mixes `secret`
+ * into them. Empty values reveal nothing and stay empty.
  *
  * Invariants:
- *   the data key is on disk before, or together with, the first value that it has encrypted;
- *   a store that is not whole has values from before it was encrypted; whatever is written to it is encrypted;
- *   a value that is not what was written comes back as bytes 0xff, which no format of ours takes: so its owner treats it
- *   as any other damage, and the values around it stay readable.
+ *   - The data key reaches the disk no later than the first value that it encrypts.
+ *   - A store that is not "whole" still has plaintext values from before encryption. All new writes are encrypted.
+ *   - A corrupt value is returned as 0xff bytes, which no Barnabas format accepts. Its owner then handles it like
+ *     any other corruption, and the neighboring values remain readable.
  */
 import { createHmac } from 'node:crypto';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../types.js';
@@ -18,12 +18,15 @@ import type { DataKey, MasterKeys } from './master-keys.js';
 import { ValueCipher } from './value-cipher.js';
 
 export const DATA_KEY = Buffer.alloc(0);
-/** The lowest key that users of a store have. */
+/** The lowest key available to users of the store. */
 export const FIRST_KEY = Buffer.alloc(1);
 
-/** Up to here a new database repeats its data key: all is in one file still, which damage may hit anywhere. */
+/**
+ * A new database rewrites its data key until it reaches this size, because all its data is still in one file, where
+ * corruption could hit the key.
+ */
 const REPEATED_UNTIL_BYTES = 1024 * 1024;
-/** Encrypted values are longer: for chunks that are as long as was asked, a little more is read. */
+/** Encrypted values are longer, so slightly more is read to fill a chunk of the requested size. */
 const LONGER_BY = 1 / 512;
 const STEP_BYTES = 1024 * 1024;
 const DAMAGED = 0xff;
@@ -32,7 +35,7 @@ export interface EncryptedStoreParts {
   readonly store: KeyValueStore;
   readonly keys: MasterKeys;
   readonly dataKey: DataKey;
-  /** The master key that has wrapped the data key in the database; undefined while that has none. */
+  /** The master key that wrapped the stored data key, or undefined if no data key is stored yet. */
   readonly wrappedBy: string | undefined;
   readonly onClosed: () => void;
 }
@@ -46,10 +49,10 @@ export class EncryptedStore implements KeyValueStore {
   #wrappedBy: string | undefined;
   #writes = 0;
   #writtenBytes: number;
-  /** Changes wait for each other where their order matters. */
+  /** Serializes changes whose order matters. */
   #turns: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
-  /** Reads on their way, and those of them that may see values as they were before they were encrypted. */
+  /** Reads in progress, and the subset that may still see the plaintext versions of values. */
   readonly #readers = new Set<symbol>();
   #oldReaders = new Set<symbol>();
 
@@ -80,7 +83,7 @@ export class EncryptedStore implements KeyValueStore {
     const entries: Entry[] = [];
     let bytes = 0;
     const longer = { ...withoutDataKey(options), chunkBytes: chunkBytes + Math.floor(chunkBytes * LONGER_BY) };
-    // One iteration, so that all is of one moment.
+    // Use a single iteration, so that all entries come from one snapshot.
     for await (const chunk of this.#iterate(longer)) {
       for (const { key, value } of chunk) {
         const opened = this.#open(key, value);
@@ -126,23 +129,25 @@ export class EncryptedStore implements KeyValueStore {
     return this.#closing;
   }
 
-  // --- renewal: stores.renew has the order ---
+  // --- Renewal. See stores.renew for the order of the steps. ---
 
   get isWhole(): boolean {
     return this.#dataKey.isWhole;
   }
 
-  /** All is encrypted, with a data key that the current master key has wrapped. */
+  /** Whether all values are encrypted and the data key is wrapped by the current master key. */
   get isRenewed(): boolean {
     return this.isWhole && (this.#wrappedBy ?? this.parts.keys.current) === this.parts.keys.current;
   }
 
-  /** The database keeps the values that they see. */
+  /** Whether any reader may still pin plaintext values in the database. */
   get hasOldReaders(): boolean {
     return this.#oldReaders.size > 0;
   }
 
-  /** Encrypts some of what is in clear text, from a key on. Returns the key to go on from; undefined at the end. */
+  /**
+   * Encrypts a chunk of plaintext values starting at a key. Returns the key to resume from, or undefined at the end.
+   */
   encryptFrom(from: Buffer): Promise<Buffer | undefined> {
     return this.#inTurn(async () => {
       const { entries, done } = await this.#store.readChunk({ gte: from, chunkBytes: STEP_BYTES });
@@ -155,7 +160,7 @@ export class EncryptedStore implements KeyValueStore {
     });
   }
 
-  /** Once nothing is in clear text any more: says so on disk, by the current master key. */
+  /** Once no plaintext remains, marks the store as whole on disk and wraps the data key with the current master key. */
   async finishRenewal(): Promise<void> {
     const { keys } = this.parts;
     await this.#store.sync();
@@ -167,7 +172,7 @@ export class EncryptedStore implements KeyValueStore {
       this.#wrappedBy = keys.current;
       this.#dataKey = dataKey;
     });
-    // Takes the data key as the old master key had wrapped it off the disk: the old master key cannot decrypt this store.
+    // Purge the previously wrapped data key from disk, so that the old master key cannot decrypt this store.
     await this.#store.compactRange({ gte: DATA_KEY, lt: FIRST_KEY });
   }
 
@@ -192,12 +197,12 @@ export class EncryptedStore implements KeyValueStore {
       this.#wrappedBy = this.parts.keys.current;
       return;
     }
-    // After the first, second, fourth, eighth … write. Apart from it, since it may be one that only appends.
+    // Rewrite the key after writes 1, 2, 4, 8 and so on. Use a separate write, because this one may be append-only.
     const isDue = (this.#writes & (this.#writes - 1)) === 0;
     await Promise.all([this.#store.write(sealed, options), isDue && this.#store.write([key], { sync: false })]);
   }
 
-  /** Nothing may overtake the data key, nor change a value while it is encrypted. */
+  /** Whether writes are serialized: none may overtake the data key, or change a value that is being encrypted. */
   get #takesTurns(): boolean {
     return !this.isWhole || this.#wrappedBy === undefined;
   }

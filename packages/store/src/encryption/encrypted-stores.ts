@@ -1,27 +1,27 @@
 /**
- * Opens stores whose values are encrypted, over any other factory. A new store is encrypted where there is a master key.
- * One from before stays readable; whatever is written to it is encrypted, and renew() encrypts the rest.
+ * Wraps any store factory to encrypt values. A new store is encrypted if a master key is configured. An existing
+ * plaintext store remains readable: new writes are encrypted, and renew() encrypts the rest.
  *
- * Without master keys stores are as the other factory makes them, and those that are encrypted are refused.
+ * Without master keys, plaintext stores are returned unchanged and encrypted stores are rejected.
  */
 import { StoreError } from '../errors.js';
 import type { DiskSpace, KeyValueStore, OpenOptions, StoreFactory } from '../types.js';
 import { DATA_KEY, EncryptedStore, FIRST_KEY } from './encrypted-store.js';
 import type { MasterKeys } from './master-keys.js';
 
-/** In a row: another process has the store. */
+/** After this many consecutive failures, assume that another process has the store open. */
 const MAX_REFUSALS = 1000;
-/** So much is encrypted before the old values leave the disk. */
+/** The number of encryption steps between the compactions that purge the old values from disk. */
 const STEPS_BETWEEN_COMPACTIONS = 64;
 
-/** What is going on at locations, whichever factory opens them. */
+/** The state of each location, shared by all factories that open it. */
 class Locations {
   readonly open = new Map<string, EncryptedStore>();
   /** Stores that renew() has opened. It closes them as soon as another caller opens, moves or removes them. */
   readonly renewed = new Map<string, Promise<KeyValueStore>>();
   /** Locations that are being opened, moved or removed, with the number of such calls. */
   readonly busy = new Map<string, number>();
-  /** Copies that have not been opened, moved or removed since they were begun: they may be unfinished. */
+  /** Copies that have not been opened, moved or removed since they started, and so may be incomplete. */
   readonly copies = new Set<string>();
 }
 
@@ -32,7 +32,7 @@ export class EncryptedStores implements StoreFactory {
     private readonly locations = new Locations(),
   ) {}
 
-  /** The same over another factory, such as one with a journal, which must not get values in clear text. */
+  /** Applies the same encryption over another factory, such as a journaled one that must not see plaintext. */
   over(stores: StoreFactory): EncryptedStores {
     return new EncryptedStores(stores, this.keys, this.locations);
   }
@@ -76,19 +76,19 @@ export class EncryptedStores implements StoreFactory {
     return this.stores.diskOf(directory);
   }
 
-  /** Of an open store: nothing is left for renew() to do. */
+  /** Whether the store is open and needs no renewal. */
   isRenewed(location: string): boolean {
     return this.locations.open.get(location)?.isRenewed === true;
   }
 
   /**
-   * Encrypts what is in clear text in a store, and wraps its data key by the current master key, while the store may be
-   * in use. `pause` runs between steps of 1 MiB; a rejection ends the renewal, and the next one goes on. Returns false
-   * for a copy that is not finished yet. With `isOpen`, waits until its user has the store open.
+   * Encrypts a store's plaintext values and wraps its data key with the current master key. The store may be in use
+   * meanwhile. `pause` runs between steps of 1 MiB. If it rejects, the renewal stops and a later one resumes the work.
+   * Returns false for an incomplete copy. With `isOpen`, waits until the store's user has opened it.
    */
   async renew(location: string, pause: () => Promise<void>, { isOpen = false } = {}): Promise<boolean> {
     let from: Buffer | undefined = FIRST_KEY;
-    /** Old values below are off the disk. */
+    /** Old values below this key have been purged from disk. */
     let compactedTo: Buffer = FIRST_KEY;
     let isToCompact = false;
     let refusals = 0;
@@ -116,7 +116,7 @@ export class EncryptedStores implements StoreFactory {
         } catch (error) {
           if (!(error instanceof StoreError)) throw error;
           if (error.kind === 'not-found' || error.kind === 'not-a-directory') return true;
-          // Its user closes it, or has just opened it.
+          // The store's user is closing it, or has just opened it.
           if ((error.kind !== 'closed' && error.kind !== 'locked') || ++refusals > MAX_REFUSALS) throw error;
         }
       }
@@ -173,7 +173,7 @@ export class EncryptedStores implements StoreFactory {
     }
   }
 
-  /** Closes the store where it cannot be read. */
+  /** Wraps an open store, or closes it if it cannot be read. */
   async #encrypted(location: string, store: KeyValueStore, onClosed: () => void): Promise<KeyValueStore> {
     const { keys } = this;
     try {
@@ -192,7 +192,7 @@ export class EncryptedStores implements StoreFactory {
     }
   }
 
-  /** What surrounds lost writes is for the owner of the store, who knows it as it was written. */
+  /** Decrypts the entries around lost writes in an error, because the store's owner expects plaintext. */
   async #readable(location: string, error: unknown): Promise<unknown> {
     if (!(error instanceof StoreError) || error.neighbours === undefined) return error;
     const picture = await this.openReadOnly(location).catch(() => undefined);

@@ -1,11 +1,11 @@
 /**
- * Master keys by name, and the data keys that they wrap. A data key encrypts one database or one object and lies beside
- * it, wrapped by a master key; so a master key is changed without encrypting records again. Does no I/O.
+ * Named master keys, and the data keys that they wrap. Each data key encrypts one database or object and is stored with
+ * it, wrapped by a master key. A master key can therefore be rotated without re-encrypting records. Performs no I/O.
  *
  *   version u8: 1 | is whole u8 | length of the name u8 | name | check (8) | nonce (12) | wrapped key (32) | tag (16) | CRC32C u32
  *
- * The check tells a wrong master key from damage: the first bytes of an HMAC that only the right one makes. Everything
- * before the nonce is authenticated with the key.
+ * The check field distinguishes a wrong master key from corruption: it is the prefix of an HMAC that only the right key
+ * produces. Everything before the nonce is authenticated together with the key.
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
 import { parseProperties } from '@barnabas/common/properties';
@@ -21,7 +21,7 @@ export interface MasterKey {
 export interface DataKey {
   /** 32 bytes. */
   readonly bytes: Buffer;
-  /** False: of a database that has values from before it was encrypted. */
+  /** False if the database still has plaintext values from before encryption was enabled. */
   readonly isWhole: boolean;
 }
 
@@ -36,7 +36,7 @@ export const KEY_BYTES = 32;
 export const NONCE_BYTES = 12;
 export const TAG_BYTES = 16;
 export const CIPHER = 'aes-256-gcm';
-/** A wrapped data key is no longer than this. */
+/** The maximum size of a wrapped data key. */
 export const MAX_WRAPPED_BYTES = 3 + 64 + 8 + NONCE_BYTES + KEY_BYTES + TAG_BYTES + 4;
 
 const VERSION = 1;
@@ -46,10 +46,10 @@ const NAME = /^[A-Za-z0-9._-]{1,64}$/;
 const SETTING = 'encryption.keys.location';
 
 export class MasterKeys {
-  /** Without keys nothing is encrypted, and what is encrypted cannot be read. */
+  /** No keys: nothing is encrypted, and encrypted data cannot be read. */
   static readonly none = new MasterKeys([]);
 
-  /** From the text of a file with `NAME=KEY` lines. Throws an Error that names the line, and never a key. */
+  /** Parses a file of `NAME=KEY` lines. Errors name the line and never include a key. */
   static parse(text: string): MasterKeys {
     const keys = parseProperties(text).map(({ key: name, value, line }) => {
       if (!NAME.test(name)) {
@@ -71,7 +71,7 @@ export class MasterKeys {
   /** The name of the key that wraps new data keys. */
   readonly current: string | undefined;
 
-  /** The first wraps new data keys. */
+  /** The first key wraps new data keys. */
   constructor(
     keys: readonly MasterKey[],
     readonly random: RandomBytes = randomBytes,
@@ -84,7 +84,7 @@ export class MasterKeys {
     return { bytes: this.random(KEY_BYTES), isWhole };
   }
 
-  /** By the current master key. */
+  /** Wraps a data key with the current master key. */
   wrap({ bytes, isWhole }: DataKey): Buffer {
     const name = this.current ?? '';
     const master = this.#keys.get(name);
@@ -103,7 +103,7 @@ export class MasterKeys {
     return Buffer.concat([wrapped, crc]);
   }
 
-  /** Throws a StoreError: of kind 'wrong-key' where the master key is missing or another, of kind 'corrupt' for damage. */
+  /** Throws a StoreError of kind 'wrong-key' if the master key is missing or different, or of kind 'corrupt'. */
   unwrap(wrapped: Buffer, location: string): UnwrappedKey {
     const end = wrapped.length - CRC_BYTES;
     if (end <= 0 || wrapped.readUInt32BE(end) !== crc32c(wrapped.subarray(0, end))) throw damagedKey(location);

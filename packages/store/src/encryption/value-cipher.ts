@@ -1,15 +1,16 @@
 /**
- * AES-256-GCM with one data key:  nonce (12) | ciphertext | tag (16).  Each value is bound to a label, its database key,
- * so that a value that was moved to another place fails as one that was changed.
+ * AES-256-GCM with one data key, in the format nonce (12) | ciphertext | tag (16). Each value is bound to a label, its
+ * database key, so a value that was moved fails authentication just like one that was modified.
  *
- * A nonce is a random part for each cipher, and a count. So none comes twice, however many values a database gets.
+ * A nonce consists of a random per-cipher prefix and a counter, so nonces do not repeat however many values a database
+ * receives.
  */
 import { createCipheriv, createDecipheriv, createSecretKey } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { CIPHER, NONCE_BYTES, TAG_BYTES } from './master-keys.js';
 import type { RandomBytes } from './master-keys.js';
 
-/** By how much a value grows. */
+/** The number of bytes that encryption adds to a value. */
 export const SEAL_BYTES = NONCE_BYTES + TAG_BYTES;
 
 const COUNT_AT = 8;
@@ -33,14 +34,14 @@ export class ValueCipher {
     cipher.setAAD(label);
     const sealed = Buffer.allocUnsafe(SEAL_BYTES + value.length);
     sealed.set(nonce, 0);
-    // Node.js encrypts into a buffer of its own, so this copy cannot be saved.
+    // Node.js encrypts into its own buffer, so this copy is unavoidable.
     sealed.set(cipher.update(value), NONCE_BYTES);
     cipher.final();
     sealed.set(cipher.getAuthTag(), NONCE_BYTES + value.length);
     return sealed;
   }
 
-  /** Undefined for what this cipher has not sealed under this label. */
+  /** Decrypts a value. Returns undefined unless this cipher sealed it under this label. */
   open(label: Uint8Array, sealed: Buffer): Buffer | undefined {
     const end = sealed.length - TAG_BYTES;
     if (end < NONCE_BYTES) return undefined;

@@ -1,4 +1,4 @@
-/** Objects as files of a folder, which may be on a network file system that several nodes share. */
+/** Stores objects as files in a directory, which may be on a network file system shared by several nodes. */
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
@@ -6,7 +6,7 @@ import { makeDirectory } from '../make-directory.js';
 import { ObjectStoreError } from './types.js';
 import type { ObjectStore, StoredObject } from './types.js';
 
-/** Of files that are being written: no object's name begins with a dot. */
+/** The prefix of files that are being written. No object name starts with a dot. */
 const UNFINISHED = '.unfinished-';
 
 export class FolderObjects implements ObjectStore {
@@ -80,7 +80,7 @@ export class FolderObjects implements ObjectStore {
     await fs.rm(file, { force: true }).catch((error: unknown) => {
       throw failed(error);
     });
-    // The last one of a partition takes its folder along.
+    // Remove the partition's directory if this was its last object.
     await fs.rmdir(path.dirname(file)).catch(() => undefined);
   }
 }

@@ -4,7 +4,7 @@ import type { ObjectStore, StoredObject } from './types.js';
 
 export class MemoryObjects implements ObjectStore {
   readonly objects = new Map<string, Buffer>();
-  /** While set, every call fails with it. */
+  /** While set, every call fails with this message. */
   failure: string | undefined;
 
   put(name: string, body: Buffer): Promise<void> {

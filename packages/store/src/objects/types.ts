@@ -1,6 +1,6 @@
 /**
- * The object port: whole files under names, in a folder or a bucket. Names are parts of letters, digits, '.', '_' and
- * '-', with slashes between. An object is there as a whole or not at all, and is never changed.
+ * The object store port: named, immutable files in a directory or bucket. A name consists of slash-separated parts made
+ * of letters, digits, '.', '_' and '-'. An object is created atomically and never modified.
  */
 export interface StoredObject {
   readonly name: string;
@@ -10,15 +10,15 @@ export interface StoredObject {
 export interface ObjectStore {
   /** Durable when it resolves. */
   put(name: string, body: Buffer): Promise<void>;
-  /** Bytes from `from` to `to`, exclusive, as far as there are any; undefined where there is no such object. */
+  /** Reads the available bytes in [from, to). Returns undefined if the object does not exist. */
   read(name: string, from: number, to: number): Promise<Buffer | undefined>;
-  /** All whose names begin so, sorted by name. */
+  /** Lists the objects with this name prefix, sorted by name. */
   list(prefix: string): Promise<readonly StoredObject[]>;
-  /** Deleting what is not there does nothing. */
+  /** Deleting a missing object has no effect. */
   delete(name: string): Promise<void>;
 }
 
-/** The store could not do it: the network, the disk, or a refusal. `mayPass` says whether the same call may go through later. */
+/** A network failure, disk failure or rejected request. `mayPass` is true if the error is retriable. */
 export class ObjectStoreError extends Error {
   override readonly name = 'ObjectStoreError';
   constructor(

@@ -1,4 +1,4 @@
-/** Value files on disk, in the directory of their database. LevelDB leaves files alone whose names it does not know. */
+/** Value files on disk, in their database's directory. LevelDB ignores files whose names it does not recognize. */
 import { closeSync, constants, fdatasync, openSync, readSync, writev } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
@@ -73,7 +73,7 @@ export class DiskValueFiles implements ValueFiles {
   }
 }
 
-/** Every error leaves as a StoreError, which is what takes a replica offline. */
+/** Converts every error to a StoreError, the type that takes a replica offline. */
 class DiskValueFile implements ValueFile {
   /** For writes that are not synced at once. */
   #plain: FileHandle | undefined;
@@ -150,7 +150,7 @@ class DiskValueFile implements ValueFile {
     }
     const { bytesRead } = await this.#guard(() => this.file.readv(targets, start));
     if (bytesRead === end - start) return bytes;
-    // The file is too short, or the system takes fewer buffers in one call.
+    // The file is too short, or the system limits the number of buffers per call.
     return Buffer.concat(await Promise.all(runs.map(({ position, length }) => this.read(position, length))));
   }
 
@@ -175,7 +175,7 @@ class DiskValueFile implements ValueFile {
 
 type Part = Pick<Pointer, 'position' | 'length'>;
 
-/** Parts that touch each other, as one. */
+/** Merges adjacent parts. */
 function runsOf(parts: readonly Part[]): readonly Part[] {
   const runs: { position: number; length: number }[] = [];
   for (const { position, length } of parts) {
@@ -193,7 +193,7 @@ function writeAll(fd: number, bytes: readonly Uint8Array[], position: number): P
     writev(fd, bytes, position, (error, written) => {
       if (error !== null) reject(error);
       else if (written === length) resolve();
-      // A disk that fills up takes a part, and refuses the rest.
+      // A nearly full disk accepts part of a write, and fails on the rest.
       else writeAll(fd, [Buffer.concat(bytes).subarray(written)], position + written).then(resolve, reject);
     });
   });

@@ -1,15 +1,16 @@
 /**
- * The content of a value file: a frame for each write, and an end once LevelDB has on disk all that leads here. Pure.
+ * The format of a value file: one frame per write, and an end frame once LevelDB has synced all pointers to the file.
+ * Pure.
  *
- *   write  head, values: the values of the operations, one behind the other
- *   end    head alone, the last of the file
+ *   write  head, then the values of the operations, concatenated
+ *   end    a head only, last in the file
  *
- *   head   "BVF", uint8 kind: 1 write, 2 end; uint32 CRC32C of what follows in the head, begun with the frame's place
- *          uint32 bytes of the head
- *          uint48 synced: everything before this place of the file was on disk when the frame was written
- *          write: uint32 CRC32C of the values' beginnings; for each value: uint8 bytes of the key, key, uint32 bytes of
- *          the value, uint32 bytes of its beginning, uint32 CRC32C of the rest
- *          end:   uint32 values of the file that are apart from their keys
+ *   head   "BVF", uint8 kind: 1 write, 2 end; uint32 CRC32C of the rest of the head, seeded with the frame's position
+ *          uint32 size of the head
+ *          uint48 synced: everything before this file position was on disk when the frame was written
+ *          write: uint32 CRC32C of the values' prefixes; for each value: uint8 key length, key, uint32 value
+ *          length, uint32 prefix length, uint32 CRC32C of the rest of the value
+ *          end:   uint32 number of values in the file that the database stores as pointers
  * Numbers are big-endian.
  */
 import { crc32c } from '@node-rs/crc32';
@@ -24,14 +25,14 @@ const LENGTH_AT = 8;
 const SYNCED_AT = 12;
 const CHECK_AT = 18;
 const VALUES_AT = 22;
-/** Of a value's part of the head, without its key. */
+/** The size of a value's entry in the head, excluding its key. */
 const PART_BYTES = 13;
 export const END_BYTES = VALUES_AT;
 export const MAX_KEY_BYTES = 255;
 
 export type Put = Extract<StoreOperation, { readonly type: 'put' }>;
 
-/** A value of a frame, by its place in the file. */
+/** A value in a frame, identified by its position in the file. */
 export interface FramedValue {
   readonly key: Buffer;
   readonly position: number;
@@ -42,10 +43,10 @@ export interface WriteFrame {
   readonly kind: 'write';
   readonly position: number;
   readonly end: number;
-  /** Everything before was on disk when this was written. */
+  /** Everything before this position was on disk when the frame was written. */
   readonly synced: number;
   readonly values: readonly FramedValue[];
-  /** The values are what was written. */
+  /** Whether the values match their checksums. */
   readonly isIntact: boolean;
 }
 
@@ -57,7 +58,7 @@ export interface EndFrame {
   readonly count: number;
 }
 
-/** The head of a frame; the values follow it in the file as they are. */
+/** Encodes a frame's head. The values follow it in the file unchanged. */
 export function encodeWrite(puts: readonly Put[], position: number, synced: number): Buffer {
   let length = VALUES_AT;
   for (const { key } of puts) length += PART_BYTES + key.length;
@@ -96,14 +97,14 @@ function finish(
   return head;
 }
 
-/** Of another place for each: a value may itself hold a file of frames. */
+/** Seeded with the position, because a value may itself contain frames. */
 function crcOf(head: Buffer, position: number): number {
   return crc32c(head.subarray(LENGTH_AT), position % 0x1_0000_0000);
 }
 
 /**
- * The frame at a place of a file's content; undefined where none begins, or only a part of its head is there. `offset` is
- * where in the file the content begins.
+ * Decodes the frame at a position in `content`. Returns undefined if no frame starts there or its head is incomplete.
+ * `offset` is the file position of `content`.
  */
 export function frameAt(content: Buffer, position: number, offset = 0): WriteFrame | EndFrame | undefined {
   if (position + VALUES_AT > content.length || content.readUIntBE(position, 3) !== MAGIC) return undefined;

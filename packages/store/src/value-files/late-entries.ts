@@ -1,19 +1,19 @@
 /**
- * Entries that the database has yet to take. The value file that is written to has them too, and recovery reads them there:
- * so no append waits for the database, which takes many at a time.
+ * Buffers entries that have not been written to the database yet. The current value file also contains them, and
+ * recovery reads them from there. Appends therefore never wait for the database, which receives the entries in bulk.
  *
- * Invariant: an entry is found here until the database has it.
+ * Invariant: an entry can be found here until the database has it.
  */
 import type { KeyValueStore } from '../types.js';
 import type { Put } from './frames.js';
 
-/** LevelDB takes as many at little more cost than one. */
+/** Writing this many entries to LevelDB costs little more than writing one. */
 const MANY = 64;
 
 export class LateEntries {
   #waiting: Put[] = [];
   #onTheirWay: readonly Put[] = [];
-  /** Stays rejected: a database that has refused entries has a gap. */
+  /** Stays rejected after a failure, because the database then has a gap. */
   #writing: Promise<void> | undefined;
 
   constructor(
@@ -26,10 +26,10 @@ export class LateEntries {
     if (this.#waiting.length >= MANY && this.#writing === undefined) this.#write().catch(() => undefined);
   }
 
-  /** Resolves once the database has all that was added before. */
+  /** Resolves once all previously added entries are in the database. */
   async written(): Promise<void> {
     await this.#writing;
-    // Another caller may have begun meanwhile, with all that this one waits for.
+    // Another caller may have started a write that includes all the entries that this one is waiting for.
     await (this.#waiting.length > 0 ? this.#write() : this.#writing);
   }
 

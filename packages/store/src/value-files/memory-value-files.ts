@@ -5,7 +5,7 @@ import type { ValueFile, ValueFiles } from '../types.js';
 
 const PAGE_BYTES = 512;
 
-/** A file in the page cache and on disk. It outlives those who have it open. */
+/** A file's contents in the page cache and on disk. It outlives its open handles. */
 export class MemoryFile {
   /** What a process reads. */
   content: Buffer = Buffer.alloc(0);
@@ -66,7 +66,7 @@ function resized(bytes: Buffer, size: number): Buffer {
   return copy;
 }
 
-/** Runs a change of the disk as its store does: it may fail, or wait. */
+/** Applies a disk change through its store, where it may fail or stall. */
 export type ChangeDisk = (change: () => void) => Promise<void>;
 
 export class MemoryValueFiles implements ValueFiles {

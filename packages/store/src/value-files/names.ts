@@ -1,6 +1,6 @@
 /**
- * Names of value files: `<number>-<first key>.values`. Numbers grow, and no file has a key at or above the first key of
- * a later one, but for keys that are gone. So the names alone say where the values of a range are. Pure.
+ * The names of value files: `<number>-<first key>.values`. Numbers increase, and no file has a live key at or above the
+ * first key of a later file. The names alone therefore locate the values of a key range. Pure.
  */
 const NAME = /^(\d{10,})-((?:[0-9a-f]{2})*)\.values$/;
 
@@ -17,7 +17,7 @@ export function nameOf(number: number, firstKey: Uint8Array): ValueFileName {
   return { name: `${String(number).padStart(10, '0')}-${key.toString('hex')}.values`, number, firstKey: key };
 }
 
-/** In the order of their numbers. */
+/** Returns the value files sorted by number. */
 export function parseNames(names: readonly string[]): ValueFileName[] {
   const files: ValueFileName[] = [];
   for (const name of names) {

@@ -1,8 +1,8 @@
 /**
- * What a database has in place of a value that is in a value file. Pure.
+ * The pointer that a database stores in place of a value that is in a value file. Pure.
  *
- *   marker (7 bytes), 1, uint48 number of the file, uint48 position, uint32 length; big-endian
- *   marker (7 bytes), 0, value: a value that begins with the marker itself
+ *   marker (7 bytes), 1, uint48 file number, uint48 position, uint32 length; big-endian
+ *   marker (7 bytes), 0, value: escapes a value that itself starts with the marker
  */
 export interface Pointer {
   readonly file: number;
@@ -32,7 +32,7 @@ export function pointerOf(stored: Buffer): Pointer | undefined {
   return { file: stored.readUIntBE(8, 6), position: stored.readUIntBE(14, 6), length: stored.readUInt32BE(20) };
 }
 
-/** A value as the database itself keeps it. */
+/** Encodes a value for inline storage in the database. */
 export function encodeLiteral(value: Uint8Array): Uint8Array {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return isMarked(bytes) ? Buffer.concat([MARKER, Buffer.of(LITERAL), bytes]) : value;

@@ -1,16 +1,18 @@
 /**
- * A store that puts the values of large appends into files, and keeps only where they are (pointers.ts). A value is so
- * written once, where LevelDB writes it to a log and again to a table, and a file whose values are gone is removed whole.
+ * A store that writes the values of large appends to files and keeps only pointers in the database (pointers.ts). A
+ * value is thus written once, whereas LevelDB writes it to its log and again to a table. A file whose values are all
+ * deleted is removed as a whole.
  *
  * Invariants:
- *   V1  an append that was acknowledged as synced is on disk: in a file, which recovery reads (recovery.ts);
- *   V2  recovery restores no key that was changed or deleted since: before a write touches keys of the file that is
- *       written to, the database is synced and the file ended;
- *   V3  only the last file may be without an end;
- *   V4  a file goes once nothing on disk leads to it;
+ *   V1  an append that was acknowledged as synced is on disk, in a file that recovery reads (recovery.ts);
+ *   V2  recovery never restores a key that was later changed or deleted: before a write touches keys of the
+ *       current file, the database is synced and the file gets its end frame;
+ *   V3  only the last file may lack an end frame;
+ *   V4  a file is removed once nothing on disk points to it;
  *   V5  before an append to a file counts as synced, the database has a synced pointer to the file, so its loss is noticed;
- *   V6  a file's content is synced before its end is written. After a failed write or sync, it gets no end.
- * Other values stay in the database, those that compaction writes too: it would otherwise leave gaps in files.
+ *   V6  a file's content is synced before its end frame is written. After a failed write or sync, it gets none.
+ * All other values stay in the database. That includes those written by compaction, which would otherwise leave gaps in
+ * files.
  */
 import { StoreError } from '../errors.js';
 import { FailureLatch } from '../failure-latch.js';
@@ -34,16 +36,16 @@ import { LostValues } from './lost-values.js';
 import { encodeLiteral, encodePointer, pointerOf } from './pointers.js';
 import { ValueReader } from './value-reader.js';
 
-/** A file ends here, whether or not a new stretch begins. */
+/** A file is ended at this size, even if no new stretch begins. */
 const MAX_FILE_BYTES = 128 * 1024 * 1024;
-/** It is part of the file's name. */
+/** Limited because the first key is part of the file's name. */
 const MAX_FIRST_KEY_BYTES = 64;
-/** LevelDB writes values that move to it twice, to its log and to a table, before their file goes. */
+/** Moving values into LevelDB writes them twice, to its log and to a table, before their file is removed. */
 const ROOM_TO_MOVE = 2;
 const MOVED_AT_ONCE_BYTES = 2 * 1024 * 1024;
 const SCANNED_AT_ONCE_BYTES = 256 * 1024;
 const MAX_CHUNK_ENTRIES = 1024;
-/** Of an earlier run, beside those of the range: each look reads the keys of its file. */
+/** How many files from an earlier run each compaction also examines. Examining a file reads all its keys. */
 const LOOKED_AT_ONCE = 16;
 
 /** The file that appends go to. */
@@ -51,11 +53,11 @@ interface Current {
   readonly name: ValueFileName;
   readonly file: ValueFile;
   end: number;
-  /** Everything before is on disk. */
+  /** Everything before this position is on disk. */
   synced: number;
-  /** Values in it that the database leads to. */
+  /** The number of values in the file that the database points to. */
   count: number;
-  /** The database has a pointer to it on disk. */
+  /** Whether the database has a synced pointer to the file. */
   isReferenced: boolean;
 }
 
@@ -63,14 +65,14 @@ export interface ValueFileStoreParts {
   readonly store: KeyValueStore;
   readonly files: ValueFiles;
   readonly location: string;
-  /** Those that are there, all with an end. */
+  /** The existing files, all of which have an end frame. */
   readonly names: readonly ValueFileName[];
   readonly isAllowed: () => boolean;
-  /** Free on the disk; undefined where it does not say. */
+  /** The free disk space, or undefined if it is unknown. */
   readonly usableBytes: () => number | undefined;
-  /** Of an append: smaller ones stay in the database. */
+  /** Smaller appends stay in the database. */
   readonly minWriteBytes: number;
-  /** Smaller values of an append do so too. */
+  /** Smaller values stay in the database, even within a large append. */
   readonly minValueBytes: number;
 }
 
@@ -83,23 +85,23 @@ export class ValueFileStore implements KeyValueStore {
   #nextNumber: number;
   #current: Current | undefined;
   #beginsStretch = false;
-  /** What gives appends their places in a file, and what ends one, one after the other. */
+  /** Serializes assigning file positions to appends and ending files. */
   #turns: Promise<unknown> = Promise.resolve();
-  /** Resolves once no append is on its way to the file. */
+  /** Resolves once no append to the file is in flight. */
   #written: Promise<void> = Promise.resolve();
   readonly #latch = new FailureLatch();
-  /** Writes to the database alone that were not synced, and those of them that were since. */
+  /** Counts the unsynced database-only writes, and how many of them have been synced since. */
   #unsynced = 1;
   #syncedOfThem = 0;
-  /** Values that move to the database wait for changes on their way, and changes for them. */
+  /** Changes in flight. Moving values into the database and changing keys are mutually exclusive. */
   readonly #changing = new Set<Promise<unknown>>();
   #moving: Promise<unknown> | undefined;
-  /** Numbers of files with values that are gone, whose others found no room in the database. */
+  /** The numbers of partly deleted files whose live values could not be moved for lack of disk space. */
   readonly #postponed = new Set<number>();
-  /** Numbers of files that were there at the start: an earlier run may have postponed them, or ended before they went. */
+  /** The numbers of files that existed at open. An earlier run may have postponed or not finished their removal. */
   readonly #unseen: Set<number>;
   #compacting: Promise<unknown> = Promise.resolve();
-  /** Of values read so far, about: how many entries a chunk will have. */
+  /** The approximate size of the values read so far, used to estimate the entries per chunk. */
   #typicalBytes = 16 * 1024;
   #closing: Promise<void> | undefined;
 
@@ -218,7 +220,7 @@ export class ValueFileStore implements KeyValueStore {
     return operations.every(({ type, key }) => type === 'put' && key.length <= MAX_KEY_BYTES);
   }
 
-  /** Appends get their places one after the other. Then they are written side by side, and end in their order. */
+  /** Appends are assigned positions serially, then written concurrently, and complete in order. */
   async #append(puts: readonly Put[], { sync }: WriteOptions): Promise<void> {
     const { written } = await this.#inTurn(() => this.#begin(puts, sync !== false));
     await written;
@@ -233,7 +235,7 @@ export class ValueFileStore implements KeyValueStore {
       const current = this.#current ?? (await this.#beginFile(puts[0]?.key ?? Buffer.alloc(0)));
       const written = this.#write(puts, sync, current);
       this.#written = written.catch(() => undefined);
-      // A later one that is synced would not sync what has yet to come.
+      // Wait for an unsynced write, because a later synced one would not cover data that has yet to arrive.
       if (!sync) await written;
       return { written };
     } catch (error) {
@@ -300,7 +302,7 @@ export class ValueFileStore implements KeyValueStore {
     await this.#reference(current);
   }
 
-  /** V5. */
+  /** Establishes V5. */
   async #reference(current: Current): Promise<void> {
     if (current.isReferenced || current.count === 0) return;
     await this.#latch.run(() => this.#syncPointers());
@@ -314,7 +316,7 @@ export class ValueFileStore implements KeyValueStore {
     this.#syncedOfThem = unsynced;
   }
 
-  /** LevelDB need not sync what the current file has. */
+  /** Whether the current file has all unsynced writes, so that LevelDB needs no sync. */
   get #isInFile(): boolean {
     return this.#current !== undefined && this.#syncedOfThem === this.#unsynced;
   }
@@ -344,7 +346,7 @@ export class ValueFileStore implements KeyValueStore {
     if (this.#current !== undefined && this.#current.synced < this.#current.end) await this.sync();
   }
 
-  /** Whether a change may touch keys of the file that is written to. */
+  /** Whether a change may touch keys of the current file. */
   #isInCurrent(reaches: (firstKey: Buffer) => boolean): boolean {
     return this.#current !== undefined && reaches(this.#current.name.firstKey);
   }
@@ -362,12 +364,13 @@ export class ValueFileStore implements KeyValueStore {
     await changing.finally(() => this.#changing.delete(settled));
   }
 
-  // --- files that are not needed ---
+  // --- removing unneeded files ---
 
   /**
-   * Takes files off the disk that have values of the range which are gone. What else is in them moves to the database:
-   * file by file, and only while there is room for it, since a database that finds none takes nothing any more. Files that
-   * had to wait are tried again, whatever the range, and those of an earlier run are looked at bit by bit.
+   * Removes the files that have deleted values in the range, after moving their live values into the database. This
+   * proceeds file by file and only while there is enough free space, because a database that fills the disk rejects all
+   * further writes. Postponed files are retried regardless of the range, and files from an earlier run are examined a
+   * few at a time.
    */
   async #removeFiles(range: KeyRange): Promise<void> {
     let gone: ValueFileName[] = [];
@@ -409,7 +412,7 @@ export class ValueFileStore implements KeyValueStore {
     return { gte: name.firstKey, ...(upper === undefined ? {} : { lt: upper }) };
   }
 
-  /** Values that the database leads to. */
+  /** Counts the file's values that the database still points to. */
   async #leftOf({ number }: ValueFileName, own: KeyRange): Promise<{ readonly count: number; readonly bytes: number }> {
     let count = 0;
     let bytes = 0;
@@ -443,7 +446,7 @@ export class ValueFileStore implements KeyValueStore {
     }
   }
 
-  /** `next`: where others may follow. */
+  /** `next` is the key to resume from. */
   async #nextPointers(
     number: number,
     range: KeyRange,
@@ -462,7 +465,7 @@ export class ValueFileStore implements KeyValueStore {
     return { entries, next: undefined };
   }
 
-  /** While no key changes, but for those that appends put. */
+  /** Runs a job while no keys change, except for those that appends add. */
   async #exclusively<T>(job: () => Promise<T>): Promise<T> {
     const run = Promise.all(this.#changing).then(job);
     const settled = run.catch(() => undefined);
@@ -498,7 +501,7 @@ export class ValueFileStore implements KeyValueStore {
       for await (const found of this.#store.read({ ...options, chunkEntries })) {
         for (const entry of found) {
           const size = entry.key.length + (pointerOf(entry.value)?.length ?? entry.value.length);
-          // What crosses the limit would often be read from its file for nothing.
+          // Leave out the entry that crosses the limit, because reading it from its file would often be wasted.
           if (entries.length > 0 && bytes + size > chunkBytes) {
             this.#typicalBytes = Math.max(64, (this.#typicalBytes + bytes / entries.length) / 2);
             yield { entries: await this.#load(entries), done: false };

@@ -1,4 +1,4 @@
-/** Stores that keep large values in files beside them (value-file-store.ts), over stores that cannot. */
+/** Wraps a store factory so that large values are kept in separate files (value-file-store.ts). */
 import { ConcurrencyLimit } from '@barnabas/common';
 import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, StoreFactory, ValueFiles } from '../types.js';
 import { levelStoreFactory } from '../level-store-factory.js';
@@ -147,7 +147,7 @@ export class ValueFileStores implements StoreFactory {
   }
 }
 
-/** Databases of partition logs as tools read and mend them: what a tool writes stays in LevelDB. */
+/** Partition log databases as tools read and repair them. A tool's writes always stay in LevelDB. */
 export const logStoreFactory: StoreFactory = new ValueFileStores(levelStoreFactory, {
   isAllowed: () => false,
   minWriteBytes: 0,

@@ -1,8 +1,8 @@
 /**
- * Reads values from the value files of one store, in few and large pieces.
+ * Reads values from a store's value files, using few large reads.
  *
- * Owns: which files are open, and when one that has no values any more goes: after the readers that may still look for
- * some in it.
+ * Manages the open files, and delays the removal of an unreferenced file until all readers that may still need it have
+ * finished.
  */
 import { StoreError } from '../errors.js';
 import type { Entry, ValueFile, ValueFiles } from '../types.js';
@@ -12,7 +12,7 @@ import type { Pointer } from './pointers.js';
 
 /** Files held open, including the one that is written to. Files in use are never closed. */
 const MAX_OPEN_FILES = 3;
-/** Values this near to each other are read at once. */
+/** Values separated by at most this gap are fetched in one read. */
 const MAX_GAP_BYTES = 16 * 1024;
 const MAX_SPAN_BYTES = 4 * 1024 * 1024;
 
@@ -22,12 +22,12 @@ interface OpenFile {
   isLeft: boolean;
 }
 
-/** Values that lie together in a file. */
+/** Values that are close together in one file. */
 interface Span {
   readonly file: number;
   from: number;
   to: number;
-  /** Each lies behind the one before. */
+  /** Whether the values are in ascending file order. */
   ascends: boolean;
   readonly values: { readonly index: number; readonly pointer: Pointer }[];
 }
@@ -41,7 +41,7 @@ type Loaded = { -readonly [Field in keyof Entry]: Entry[Field] };
 
 export class ValueReader {
   readonly #names = new Map<number, ValueFileName>();
-  /** The longest unused first. */
+  /** Least recently used first. */
   readonly #open = new Map<number, OpenFile>();
   readonly #readers = new Set<symbol>();
   #leaving: Leaving[] = [];
@@ -54,13 +54,13 @@ export class ValueReader {
     for (const name of names) this.#names.set(name.number, name);
   }
 
-  /** A file that is being written. */
+  /** Registers a file that is being written. */
   add(name: ValueFileName, file: ValueFile): void {
     this.#names.set(name.number, name);
     this.#open.set(name.number, { file: Promise.resolve(file), users: 1, isLeft: false });
   }
 
-  /** Nothing writes to it any more. */
+  /** Records that a file is no longer being written. */
   written(number: number): void {
     const open = this.#open.get(number);
     if (open === undefined) return;
@@ -70,7 +70,7 @@ export class ValueReader {
     this.#release(open);
   }
 
-  /** What was in the store when `work` begins stays readable until it ends. */
+  /** Values that are in the store when `work` starts remain readable until it ends. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     const end = this.begin();
     try {
@@ -100,7 +100,7 @@ export class ValueReader {
     return this.#whole(this.files.readSync(name, pointer.position, pointer.length), pointer);
   }
 
-  /** The entries with their values, given them as they are in the database. Values in a row are so in memory too, if possible. */
+  /** Resolves the pointers in stored entries. Consecutive values are made contiguous in memory if possible. */
   async load(entries: readonly Entry[]): Promise<Entry[]> {
     const loaded = entries.map(({ key, value }): Loaded => ({ key, value: literalOf(value) }));
     await Promise.all(
@@ -121,7 +121,7 @@ export class ValueReader {
     return loaded;
   }
 
-  /** Of the file's content, `length` bytes at most from its end. */
+  /** Reads up to `length` bytes from the end of a file. */
   async tail(number: number, length: number): Promise<{ readonly bytes: Buffer; readonly position: number }> {
     return this.#use(number, async (file) => {
       const position = Math.max(0, (await file.size()) - length);
@@ -129,7 +129,7 @@ export class ValueReader {
     });
   }
 
-  /** Nothing in the database leads to these files any more. */
+  /** Removes files that the database no longer points to. */
   async remove(names: readonly ValueFileName[]): Promise<void> {
     for (const name of names) this.#leaving.push({ name, readers: new Set(this.#readers) });
     await this.#removeUnread();
@@ -227,7 +227,7 @@ function spansOf(entries: readonly Entry[]): Span[] {
     const { file, position, length } = pointer;
     const from = Math.min(span?.from ?? position, position);
     const to = Math.max(span?.to ?? 0, position + length);
-    // Forwards or backwards.
+    // The gap in either direction, because reads may run backwards.
     const gap = Math.max(position - (span?.to ?? 0), (span?.from ?? 0) - (position + length));
     if (span === undefined || span.file !== file || gap > MAX_GAP_BYTES || to - from > MAX_SPAN_BYTES) {
       span = { file, from: position, to: position + length, ascends: true, values: [] };
