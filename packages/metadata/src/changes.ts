@@ -1,36 +1,36 @@
 /**
- * What differs between one image and the next, as publishers see it. A delta knows it from its
- * records; after a snapshot, which has no records of change, it is found by comparing.
+ * The differences between consecutive images, as publishers see them. A delta derives them from its records. A snapshot
+ * has no change records, so its differences are computed by comparing the images.
  */
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from './image.js';
 import type { PersistentMap } from './persistent-map.js';
 
 /** One topic that is new or has changed. */
 export interface TopicChange {
-  /** As it is now. */
+  /** The topic's current state. */
   readonly topic: TopicImage;
-  /** As it was in the base; undefined if it is new. */
+  /** The topic's state in the base image, or undefined if it is new. */
   readonly previous: TopicImage | undefined;
 }
 
 export interface ImageChanges {
-  /** The image before. */
+  /** The previous image. */
   readonly base: MetadataImage;
   /** Topics that are new or have changed. A topic deleted and created again is new, and also in removedTopics. */
   readonly changedTopics: readonly TopicChange[];
-  /** Topics of the base that are gone, by id. */
+  /** The topics that were removed from the base image, by id. */
   readonly removedTopics: ReadonlyMap<string, TopicImage>;
-  /** Found by comparing with a snapshot: no record says that a topic was deleted which is gone. */
+  /** The changes come from comparing with a snapshot, so no record confirms that a missing topic was deleted. */
   readonly isSnapshot?: boolean;
-  /** Ids of brokers that are new, have changed, or are gone. */
+  /** The ids of brokers that were added, changed or removed. */
   readonly changedBrokers: ReadonlySet<number>;
-  /** Names of topics whose configuration has changed, also because the topic is gone. */
+  /** The names of topics whose configuration changed, including by deletion of the topic. */
   readonly changedTopicConfigs: ReadonlySet<string>;
   /** Brokers whose configuration has changed: ids as text, '' for the default of all brokers. */
   readonly changedBrokerConfigs: ReadonlySet<string>;
 }
 
-/** What a follower's image missed when a snapshot replaces it. */
+/** Computes the changes when a snapshot replaces a follower's image. */
 export function changesBetween(base: MetadataImage, image: MetadataImage): ImageChanges {
   const changedTopics: TopicChange[] = [];
   for (const topic of image.topics.values()) {
@@ -71,18 +71,18 @@ function sameTopic(one: TopicImage, other: TopicImage): boolean {
   return one.partitions.every((partition, index) => samePartition(partition, other.partitions[index]));
 }
 
-/** Of plain data; what a mirror follows is small. */
+/** Compares as JSON, which is cheap because a mirror's source is small, plain data. */
 function isDeepEqual(one: TopicImage['mirror'], other: TopicImage['mirror']): boolean {
   return one === other || JSON.stringify(one) === JSON.stringify(other);
 }
 
-/** The partition epoch grows with every change, so two states of one partition at one epoch are one state. */
+/** Every change increments the partition epoch, so equal epochs imply equal states. */
 function samePartition(one: PartitionImage, other: PartitionImage | undefined): boolean {
   return one === other || one.partitionEpoch === other?.partitionEpoch;
 }
 
 function sameBroker(one: BrokerImage, other: BrokerImage): boolean {
-  // A registration never changes but for these.
+  // These are the fields that are compared to detect a changed registration.
   return (
     one === other ||
     (one.epoch === other.epoch &&

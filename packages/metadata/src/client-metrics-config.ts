@@ -1,12 +1,12 @@
 /**
- * What operators want of clients' metrics: subscriptions as the metadata log has them, with the keys of Kafka's resource
- * `client-metrics` (KIP-714), and what they come to for one client. Pure.
+ * Client metrics subscriptions in the metadata log, with the keys of Kafka's `client-metrics` resource (KIP-714), and
+ * their combined effect on one client. Pure.
  */
 import { custom, defineConfig, integer, key, list, string } from '@barnabas/common/config';
 import { linearRegExp } from '@barnabas/common/regex';
 import type { ConfigsImage } from './image.js';
 
-/** What a subscription may choose clients by. */
+/** The client attributes that a subscription can match on. */
 export interface ClientTraits {
   readonly client_instance_id: string;
   readonly client_id: string;
@@ -23,9 +23,9 @@ const TRAITS: readonly Trait[] = [
   'client_software_version',
   'client_source_address',
 ];
-/** The name of all metrics. */
+/** The wildcard that matches all metrics. */
 export const ALL_METRICS = '*';
-/** Names in Kafka's subscriptions may have it; here metrics go without. */
+/** Kafka subscriptions may use this prefix, which Barnabas's metric names omit. */
 const KAFKA_PREFIX = 'org.apache.kafka.';
 
 const selector = custom({
@@ -58,14 +58,11 @@ export const clientMetricsConfig = defineConfig({
 
 export interface Wanted {
   readonly intervalMs: number;
-  /** Beginnings of names. */
+  /** Metric name prefixes. */
   readonly metrics: readonly string[];
 }
 
-/**
- * What all subscriptions that match a client come to: every metric that one of them asks for, at the shortest of their
- * intervals.
- */
+/** Merges all subscriptions that match a client: the union of their metrics, at the shortest of their intervals. */
 export function wantedOf(subscriptions: ConfigsImage['clientMetrics'], client: ClientTraits): Wanted | undefined {
   const metrics = new Set<string>();
   let intervalMs = Infinity;

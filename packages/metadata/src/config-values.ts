@@ -1,4 +1,4 @@
-/** Single configuration values as they come from requests: checked, and in the one form that is stored. */
+/** Validates individual configuration values from requests, and converts them to their canonical stored form. */
 import { ConfigError, unknownKey } from '@barnabas/common/config';
 import type { ConfigDefinition, ConfigKeys, KeyDescription } from '@barnabas/common/config';
 import { BarnabasError } from '@barnabas/protocol';
@@ -14,7 +14,7 @@ import { userConfig } from './user-config.js';
 
 type Kind = ConfigResource['type'];
 
-/** What a key of this kind of resource means; throws INVALID_CONFIG with the nearest known key. */
+/** Describes a key of this resource type. For an unknown key, throws INVALID_CONFIG with the closest match. */
 export function describeConfigKey(kind: Kind, key: string): KeyDescription {
   if (kind === 'acl') throw new BarnabasError('INVALID_CONFIG', `there is no access rule ${key}`);
   const definition = definitionOf(kind);
@@ -23,7 +23,7 @@ export function describeConfigKey(kind: Kind, key: string): KeyDescription {
   throw new BarnabasError('INVALID_CONFIG', unknownKey(key, namesNear(kind, key)).text, { key });
 }
 
-/** Of a topic's key under its broker's name, that one; else all. */
+/** The keys to suggest: the topic key if its broker synonym was used on a topic, and otherwise all keys. */
 function namesNear(kind: Exclude<Kind, 'acl'>, key: string): Iterable<string> {
   const [name] = Object.entries(brokerSynonyms).find(([, synonym]) => synonym === key) ?? [];
   return kind === 'topic' && name !== undefined ? [name] : definitionOf(kind).names;
@@ -39,7 +39,7 @@ export function isSecretConfig(kind: Kind, key: string): boolean {
   );
 }
 
-/** The value as it is stored; throws INVALID_CONFIG. */
+/** Returns the value in its stored form. Throws INVALID_CONFIG if it is invalid. */
 export function checkedConfigValue(kind: Kind, key: string, text: string): string {
   if (kind === 'acl') return parseRule(key, text).allow ? 'ALLOW' : 'DENY';
   const definition = definitionOf(kind);
@@ -65,11 +65,11 @@ const DEFINITIONS = {
 
 function definitionOf(kind: Exclude<Kind, 'acl'>): ConfigDefinition<ConfigKeys> {
   const definition = DEFINITIONS[kind];
-  // Keys come from requests: here they are text, whichever table they belong to.
+  // Keys come from requests, so they are plain strings here regardless of the definition.
   return definition as unknown as ConfigDefinition<ConfigKeys>;
 }
 
-/** A ConfigError as the error that clients get; anything else as it is. */
+/** Converts a ConfigError to the error that clients receive. Other errors are returned unchanged. */
 export function asInvalidConfig(error: unknown): unknown {
   if (!(error instanceof ConfigError)) return error;
   return new BarnabasError('INVALID_CONFIG', error.message, { key: error.key }, { cause: error });

@@ -1,14 +1,14 @@
 /**
- * What a run of metadata records changes: replay records into a delta, then apply it to get the next
- * image. Also says what has changed, for publishers that act on changes.
+ * The changes made by a sequence of metadata records. Replay records into a delta, then apply it to get the next image.
+ * The delta also reports what changed, for publishers.
  *
- * The only place where records acquire meaning. A record that does not fit what came before is a
- * broken invariant, never skipped: two nodes must not make different states of one log.
- * Records and their meaning: proto/barnabas/internal/v1/metadata_record.proto.
+ * This is the only place where records are interpreted. A record that is inconsistent with the preceding state is an
+ * invariant violation and is never skipped, because all nodes must derive the same state from the log. The records are
+ * defined in proto/barnabas/internal/v1/metadata_record.proto.
  *
  * Invariants:
- *   DEL1  `base` is never changed
- *   DEL2  the result depends on the base and the records alone, not on how they are cut into deltas
+ *   DEL1  `base` is never modified
+ *   DEL2  the result depends only on the base and the records, not on how the records are split into deltas
  */
 import { InvariantError, assert, present, unreachable } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
@@ -29,7 +29,7 @@ import { collisionKey } from './topic-name.js';
 
 type Body = NonNullable<internal.MetadataRecord['record']>;
 
-/** A topic while records change it: its partitions are copied once a delta, however many change. */
+/** A topic being modified. Its partitions are copied once per delta, however many of them change. */
 interface TopicDraft {
   readonly id: string;
   readonly name: string;
@@ -62,7 +62,7 @@ export class MetadataDelta implements ImageChanges {
     this.#features = base.features;
   }
 
-  /** Known once the delta is applied. */
+  /** Available only after the delta is applied. */
   get changedTopics(): readonly TopicChange[] {
     return present(this.#applied, 'an applied delta');
   }
@@ -346,7 +346,7 @@ export class MetadataDelta implements ImageChanges {
   }
 }
 
-/** What a record configures; throws for a kind that this version does not know. */
+/** The resource that a record configures. Throws for a resource type that this version does not know. */
 export function configResourceOf(record: internal.ConfigRecord): ConfigResource {
   switch (record.resourceType) {
     case internal.ConfigRecordResourceType.TOPIC:

@@ -1,11 +1,11 @@
 /**
- * The configuration that a topic or a broker has in the end. Where a topic's value comes from, most
- * specific first; a broker's own keys skip the first:
- *   1  set on the topic
- *   2  set on the broker while it runs (for a topic: under the broker's synonym of the key)
- *   3  set for all brokers while they run
- *   4  the broker's own file, environment or flags
- *   5  built in
+ * Resolves the effective configuration of a topic or broker. The sources, in order of precedence (broker keys skip the
+ * first):
+ *   1  the topic's own configuration
+ *   2  the broker's dynamic configuration (for a topic key, under its broker synonym)
+ *   3  the dynamic default for all brokers
+ *   4  the broker's static configuration: file, environment or flags
+ *   5  the built-in default
  */
 import type { ConfigEntry } from '@barnabas/common/config';
 import { v1 } from '@barnabas/protocol';
@@ -15,41 +15,41 @@ import { clientMetricsConfig } from './client-metrics-config.js';
 import { brokerSynonyms, dynamicBrokerConfig, topicConfig } from './topic-config.js';
 import type { LogLevelSetting, TopicConfig, TopicConfigKey, replicationThrottleKeys } from './topic-config.js';
 
-/** The broker from whose point of view a configuration is told. */
+/** The broker for which a configuration is resolved. */
 export interface ConfiguredBroker {
-  /** As text; '' for "any broker with built-in defaults". */
+  /** The broker id as a string, or '' for a generic broker with built-in defaults. */
   readonly id: string;
-  /** What it was started with, by key. */
+  /** The broker's static configuration, by key. */
   readonly entries: ReadonlyMap<string, ConfigEntry>;
 }
 
-/** A broker by its id and `definition.entries(config)`. */
+/** Builds a ConfiguredBroker from a broker id and `definition.entries(config)`. */
 export function configuredBroker(id: number, entries: readonly ConfigEntry[]): ConfiguredBroker {
   return { id: String(id), entries: new Map(entries.map((entry) => [entry.key, entry])) };
 }
 
 const dynamicDefaults = dynamicBrokerConfig.entries(dynamicBrokerConfig.parse({}));
 
-/** What answers where no broker is concerned: a controller, for example. */
+/** The generic broker, used when no specific one applies, for example on a controller. */
 const anyBroker: ConfiguredBroker = {
   id: '',
   entries: new Map(dynamicDefaults.map((entry) => [entry.key, entry])),
 };
 
-/** A broker of which only the metadata log is known. */
+/** A remote broker, for which only the configuration in the metadata log is known. */
 export function distantBroker(id: string): ConfiguredBroker {
   return { id, entries: anyBroker.entries };
 }
 
 const NOT_SET: v1.ConfigSynonym = { key: '', value: '', source: v1.ConfigSource.DEFAULT_CONFIG };
 
-/** A topic's values; without a broker, what a broker with built-in defaults would say. */
+/** A topic's effective configuration. Without a broker, the static values are the built-in defaults. */
 export function effectiveTopicConfig(image: MetadataImage, topic: string, broker = anyBroker): TopicConfig {
   const keys = Object.keys(brokerSynonyms) as TopicConfigKey[];
   return topicConfig.parse(Object.fromEntries(keys.map((key) => [key, first(topicValues(image, topic, key, broker))])));
 }
 
-/** One of a topic's values: cheaper than all of them. */
+/** One effective value of a topic, which is cheaper than resolving all of them. */
 export function effectiveTopicValue<K extends TopicConfigKey>(
   image: MetadataImage,
   topic: string,
@@ -59,7 +59,7 @@ export function effectiveTopicValue<K extends TopicConfigKey>(
   return topicConfig.parseValue(key, first(topicValues(image, topic, key, broker)));
 }
 
-/** One of a broker's own values that can change while it runs. */
+/** A broker's effective replication throttle rate, which is dynamic. */
 export function effectiveBrokerRate(
   image: MetadataImage,
   key: keyof typeof replicationThrottleKeys,
@@ -68,18 +68,18 @@ export function effectiveBrokerRate(
   return dynamicBrokerConfig.parseValue(key, first(brokerValues(image, key, broker)));
 }
 
-/** The directories of a broker that get no new logs; ALL_LOG_DIRS stands for each of them. */
+/** A broker's directories that accept no new logs. ALL_LOG_DIRS means all of them. */
 export function cordonedLogDirs(image: MetadataImage, broker = anyBroker): readonly string[] {
   return dynamicBrokerConfig.parseValue('cordoned.log.dirs', first(brokerValues(image, 'cordoned.log.dirs', broker)));
 }
 
-/** What the broker with this id was told to log at while it runs; with id '', what all are told. Null: nothing. */
+/** A broker's dynamic log level or, for id '', the default for all brokers. Null if it is not set. */
 export function dynamicLogLevel(image: MetadataImage, brokerId: string): LogLevelSetting {
   const text = first(brokerValues(image, 'log.level', distantBroker(brokerId)));
   return text === '' ? null : dynamicBrokerConfig.parseValue('log.level', text);
 }
 
-/** A topic's configuration as DescribeConfigs answers it; `keys` empty means all. */
+/** A topic's configuration as DescribeConfigs returns it. Empty `keys` means all keys. */
 export function describeTopicConfig(
   image: MetadataImage,
   topic: string,
@@ -91,7 +91,7 @@ export function describeTopicConfig(
   );
 }
 
-/** A broker's configuration as DescribeConfigs answers it; without a broker, the default of all brokers. */
+/** A broker's configuration as DescribeConfigs returns it or, without a broker, the default for all brokers. */
 export function describeBrokerConfig(
   image: MetadataImage,
   keys: readonly string[],
@@ -103,8 +103,8 @@ export function describeBrokerConfig(
 }
 
 /**
- * A subscription to clients' metrics, or a consumer group: they need not exist, and have defaults then. Those of a group are the
- * broker's keys `group.*`.
+ * Describes a client metrics subscription or a consumer group. If the resource does not exist, its defaults are
+ * returned. A group's defaults are the broker's `group.*` keys.
  */
 export function describeOwnConfig(
   image: MetadataImage,
@@ -126,7 +126,7 @@ export function describeOwnConfig(
   });
 }
 
-/** `found`: the one that counts comes first. */
+/** `found` is in order of precedence. */
 function entryOf(
   { key, doc, sensitive, dynamic, type }: Omit<ConfigEntry, 'value' | 'source'>,
   found: readonly v1.ConfigSynonym[],
@@ -141,12 +141,12 @@ function select<E extends { readonly key: string }>(entries: readonly E[], keys:
   return wanted.size === 0 ? entries : entries.filter(({ key }) => wanted.has(key));
 }
 
-/** The text that counts. */
+/** The value with the highest precedence. */
 function first([{ value } = NOT_SET]: Iterable<v1.ConfigSynonym>): string {
   return value;
 }
 
-/** From the most specific place on. */
+/** Yields a topic key's values in order of precedence. */
 function* topicValues(
   image: MetadataImage,
   topic: string,

@@ -1,27 +1,26 @@
 /**
- * Features and their levels (KIP-584). `metadata.version` says which record types and fields the log
- * may hold: a node that does not know the cluster's level stops rather than guess, since a field that
- * it does not know would be lost to it without a word.
+ * Features and their levels (KIP-584). `metadata.version` determines which record types and fields the log may contain.
+ * A node that does not support the cluster's level stops, because it would silently drop unknown fields.
  *
  * metadata.version:
  *   1  brokers, topics with one replica, configurations, producer ids
  *   2  replication: more than one replica, ISR changes, reassignments, eligible and offline replicas,
- *      brokers that are being decommissioned
- *   3  configurations of users, which are their SCRAM credentials, and access rules
- *   4  links to other clusters, mirror topics, quotas of callers
- *   5  what is wanted of clients' metrics, settings of consumer groups
+ *      broker decommissioning
+ *   3  user configurations (SCRAM credentials) and ACLs
+ *   4  links to other clusters, mirror topics, client quotas
+ *   5  client metrics subscriptions, consumer group configurations
  *   6  tenants
- * What a broker supports, and its machine, stand in its registration at every level: no decision of an older release
- * depends on them, and a registration that has lost its machine costs no more than the spread over machines.
+ * A broker's registration includes its supported features and its machine at every level. No decision of an older
+ * release depends on them, and losing the machine field only affects how replicas are spread across machines.
  */
 import type { internal } from '@barnabas/protocol';
 
 export const METADATA_VERSION = 'metadata.version';
 
 /**
- * Kafka's transaction.version. 0: no transactions. 2: those of KIP-890; there has never been a 1 here. 3: prepared
- * transactions (KIP-939). 4: transactions of a single batch, committed by the partition's leader. 5: any transaction in
- * one partition, committed by its leader. Brokers write records for each that earlier releases do not know.
+ * Kafka's transaction.version. 0: no transactions. 2: KIP-890 transactions (there is no level 1). 3: prepared
+ * transactions (KIP-939). 4: single-batch transactions, committed by the partition's leader. 5: any single-partition
+ * transaction, committed by its leader. At each level, brokers write records that earlier releases cannot read.
  */
 export const TRANSACTION_VERSION = 'transaction.version';
 export const SUPPORTED_TRANSACTION_VERSION = 5;
@@ -29,21 +28,21 @@ export const SUPPORTED_TRANSACTION_VERSION = 5;
 export const PREPARED_TRANSACTION_VERSION = 3;
 /** The level at which a leader commits a transaction of a single batch. */
 export const DIRECT_TRANSACTION_VERSION = 4;
-/** The level at which a leader commits any transaction in its partition alone. */
+/** The level at which a leader commits any transaction that involves only its partition. */
 export const LEADER_COMMIT_TRANSACTION_VERSION = 5;
 
 /**
- * How brokers store partition logs. 0: all in LevelDB. 1: batches of large writes are in files beside it, which earlier
- * releases cannot read. So it never goes down.
+ * The storage format of partition logs. 0: everything is in LevelDB. 1: the batches of large writes are in separate
+ * value files. Earlier releases cannot read those, so this feature cannot be downgraded.
  */
 export const STORAGE_VERSION = 'storage.version';
 export const SUPPORTED_STORAGE_VERSION = 1;
-/** The level at which batches may be in files. */
+/** The level at which batches may be stored in value files. */
 export const VALUE_FILES_STORAGE_VERSION = 1;
 
 /**
- * Kafka's streams.version. 1: streams groups, whose records in __consumer_offsets earlier releases cannot read. So it never
- * goes down.
+ * Kafka's streams.version. 1: streams groups. Earlier releases cannot read their records in __consumer_offsets, so this
+ * feature cannot be downgraded.
  */
 export const STREAMS_VERSION = 'streams.version';
 export const SUPPORTED_STREAMS_VERSION = 1;
@@ -51,28 +50,28 @@ export const SUPPORTED_STREAMS_VERSION = 1;
 /** The level at which the log may hold replicated partitions. */
 export const REPLICATION_METADATA_VERSION = 2;
 
-/** The level at which the log may hold configurations of users, and access rules. */
+/** The level at which the log may hold user configurations and ACLs. */
 export const USERS_METADATA_VERSION = 3;
 
 /** The level at which the log may hold links to other clusters, and mirrors. */
 export const MIRRORS_METADATA_VERSION = 4;
-/** The level at which the log may hold quotas of callers. */
+/** The level at which the log may hold client quotas. */
 export const QUOTAS_METADATA_VERSION = 4;
-/** The level at which the log may say what is wanted of clients' metrics, and have settings of consumer groups. */
+/** The level at which the log may hold client metrics subscriptions and consumer group configurations. */
 export const CLIENT_METRICS_METADATA_VERSION = 5;
 /** The level at which the log may hold tenants. */
 export const TENANTS_METADATA_VERSION = 6;
 
-/** What this release writes into a new cluster, and the highest it can follow. */
+/** The level that this release uses for a new cluster, and the highest that it supports. */
 export const SUPPORTED_METADATA_VERSION = 6;
 
-/** The levels of one feature that a node can work with. */
+/** The range of a feature's levels that a node supports. */
 export interface FeatureRangeImage {
   readonly minLevel: number;
   readonly maxLevel: number;
 }
 
-/** What this release can work with: what every node announces. */
+/** The feature ranges that this release supports, which every node advertises. */
 export const SUPPORTED_FEATURES: ReadonlyMap<string, FeatureRangeImage> = new Map([
   [METADATA_VERSION, { minLevel: 1, maxLevel: SUPPORTED_METADATA_VERSION }],
   [TRANSACTION_VERSION, { minLevel: 2, maxLevel: SUPPORTED_TRANSACTION_VERSION }],
@@ -80,12 +79,12 @@ export const SUPPORTED_FEATURES: ReadonlyMap<string, FeatureRangeImage> = new Ma
   [STREAMS_VERSION, { minLevel: 1, maxLevel: SUPPORTED_STREAMS_VERSION }],
 ]);
 
-/** SUPPORTED_FEATURES as nodes say it to each other. */
+/** SUPPORTED_FEATURES in its wire format. */
 export function announcedFeatures(): internal.FeatureRange[] {
   return [...SUPPORTED_FEATURES].map(([name, { minLevel, maxLevel }]) => ({ name, minLevel, maxLevel }));
 }
 
-/** What a node has announced. One that announces nothing is of the release before there was anything to say. */
+/** Parses a node's advertised features. A node that advertises none runs the first release. */
 export function featuresFrom(announced: readonly internal.FeatureRange[]): ReadonlyMap<string, FeatureRangeImage> {
   if (announced.length === 0) return FIRST_RELEASE;
   return new Map(announced.map(({ name, minLevel, maxLevel }) => [name, { minLevel, maxLevel }]));
@@ -95,7 +94,7 @@ const FIRST_RELEASE: ReadonlyMap<string, FeatureRangeImage> = new Map([
   [METADATA_VERSION, { minLevel: 1, maxLevel: 1 }],
 ]);
 
-/** Whether a node that supports these ranges can work with a feature at a level; 0 is its absence. */
+/** Whether these ranges support a feature at a level. Level 0 means that the feature is disabled. */
 export function supportsLevel(supported: ReadonlyMap<string, FeatureRangeImage>, name: string, level: number): boolean {
   const range = supported.get(name);
   if (range === undefined) return level === 0;

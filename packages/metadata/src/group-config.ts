@@ -1,4 +1,4 @@
-/** What an operator sets for one consumer group; it counts before the brokers' group.consumer.* (KIP-848). */
+/** Per-group configuration, which overrides the brokers' group.consumer.* keys (KIP-848). */
 import { defineConfig, integer, key } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
 import { BarnabasError } from '@barnabas/protocol';
@@ -34,8 +34,8 @@ export const groupConfig = defineConfig({
 const NO_LIMIT = 2 ** 31 - 1;
 
 /**
- * What operators may set for one group. Controllers refuse what is outside, brokers take the nearest value where a limit
- * has come later: the keys should be the same on all nodes.
+ * The bounds on per-group settings. Controllers reject values outside them, and brokers clamp values that were set
+ * before a bound was introduced. Set these keys identically on all nodes.
  */
 export const groupLimitKeys = {
   'group.consumer.min.session.timeout.ms': key(integer({ min: 1 }), {
@@ -69,14 +69,14 @@ const LIMITED = [
   ],
 ] as const;
 
-/** For definitions that have these keys. */
+/** The validation rules for definitions that include these keys. */
 export const groupLimitRules = LIMITED.map(([, least, most]) => ({
   key: least,
   holds: (config: GroupLimits): boolean => config[least] <= config[most],
   allowed: `at most ${most}`,
 }));
 
-/** Throws INVALID_CONFIG for a value that is about to be set and outside of the limits; undefined: back to the default. */
+/** Throws INVALID_CONFIG if a new value is outside the bounds. An undefined value restores the default. */
 export function checkGroupLimits(changes: Readonly<Record<string, string | undefined>>, limits: GroupLimits): void {
   for (const [name, least, most] of LIMITED) {
     const value = changes[name];
@@ -90,7 +90,7 @@ export function checkGroupLimits(changes: Readonly<Record<string, string | undef
   }
 }
 
-/** Sessions hold at least so many heartbeats. */
+/** A session timeout must span at least this many heartbeat intervals. */
 const BEATS = 2;
 
 /** Throws INVALID_CONFIG for a group whose members would be removed between two heartbeats. */
@@ -104,7 +104,7 @@ export function checkGroupConfig(entries: ReadonlyMap<string, string>): void {
   );
 }
 
-/** How often members of a group are heard from, and when they are given up. */
+/** A group's heartbeat interval and session timeout. */
 export interface GroupPace {
   readonly sessionTimeoutMs: number;
   readonly heartbeatIntervalMs: number;

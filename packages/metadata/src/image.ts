@@ -1,25 +1,24 @@
 /**
- * The metadata image: everything the metadata log says, as of one offset. Immutable; a new image
- * shares whatever has not changed with the one before, so that keeping or comparing images is cheap
- * and `===` on a topic, partition or broker means that it has not changed.
+ * The metadata image: the state of the metadata log at one offset. It is immutable, and a new image shares all
+ * unchanged parts with its predecessor. Keeping and comparing images is therefore cheap, and `===` on a topic,
+ * partition or broker means that it is unchanged.
  *
- * Made only by MetadataDelta. Holds facts, not opinions: who may do what with them is decided by the
- * controller's core.
+ * Only MetadataDelta creates images. An image holds only state: policy belongs to the controller's core.
  *
- * Invariants (delta.ts upholds them):
- *   IM1  topics.byName and topics.byId name the same topics
+ * Invariants (maintained by delta.ts):
+ *   IM1  topics.idsByName and topics.byId contain the same topics
  *   IM2  the partitions of a topic are numbered from 0 without gaps
  *   IM3  no two topics have names that differ only in '.' and '_'
- *   IM4  offset and term never fall from one image to its successor
- *   IM5  a configuration that exists has at least one key; a topic's goes when the topic goes
+ *   IM4  offset and term never decrease from one image to the next
+ *   IM5  every configuration has at least one key, and a topic's is deleted with the topic
  */
 import type { FeatureRangeImage } from './features.js';
 import { PersistentMap } from './persistent-map.js';
 
-/** Leader of a partition that has none. */
+/** The leader id of a leaderless partition. */
 export const NO_LEADER = -1;
 
-/** Where a broker is reached: `CLIENT` for clients, `INTERNAL` for other services. */
+/** A broker's address: `CLIENT` for clients, `INTERNAL` for other services. */
 export interface EndpointImage {
   readonly name: string;
   readonly host: string;
@@ -37,19 +36,19 @@ export interface BrokerImage {
   readonly rack: string;
   /** Registered but not serving. */
   readonly fenced: boolean;
-  /** Serving, but to get no new leaderships. */
+  /** Still serving, but not eligible for new leaderships. */
   readonly inControlledShutdown: boolean;
-  /** To be emptied: gets no new replicas. Outlives a registration. */
+  /** Being drained, so it gets no new replicas. Persists across registrations. */
   readonly decommissioning: boolean;
-  /** The feature levels that it can work with. */
+  /** The feature levels that the broker supports. */
   readonly features: ReadonlyMap<string, FeatureRangeImage>;
-  /** log.flush.interval.messages as it was started with. */
+  /** The broker's static log.flush.interval.messages. */
   readonly flushIntervalMessages: number;
-  /** Of its log directory; absent if it has not said. */
+  /** The id of the broker's log directory, if reported. */
   readonly logDirectoryId?: string | undefined;
   /** The highest generation that its log directory is known to have had; absent if it has reported none. */
   readonly diskGeneration?: number | undefined;
-  /** Where it runs; absent if it has not said. */
+  /** The machine that the broker runs on, if reported. */
   readonly machine?: string | undefined;
 }
 
@@ -61,19 +60,19 @@ export interface LostReplicaImage {
   readonly toOffset: number | undefined;
 }
 
-/** A leader epoch of the source of a mirror, and where its first batch begins here. */
+/** A leader epoch of a mirror's source, and the offset of its first batch in the mirror. */
 export interface SourceEpochImage {
   readonly leaderEpoch: number;
   readonly startOffset: number;
 }
 
-/** What replicas of a mirror partition have to know of it. */
+/** The state that the replicas of a mirror partition need. */
 export interface MirrorPartitionImage {
   /** The oldest first. */
   readonly sourceEpochs: readonly SourceEpochImage[];
-  /** In which it first took records of producers after it was promoted; -1: it was not. */
+  /** The leader epoch in which the partition first accepted producer writes after promotion, or -1 if not promoted. */
   readonly promotedLeaderEpoch: number;
-  /** A log that ends behind `offset` and has no batch of `leaderEpoch` or a later one is cut there. */
+  /** A log that ends after `offset` and has no batch of `leaderEpoch` or later is truncated to `offset`. */
   readonly cut?: { readonly offset: number; readonly endOffset: number; readonly leaderEpoch: number } | undefined;
 }
 
@@ -88,32 +87,32 @@ export interface PartitionImage {
   readonly leaderEpoch: number;
   /** Grows by one with each change. */
   readonly partitionEpoch: number;
-  /** Those of the replicas that a reassignment adds. */
+  /** The replicas that a reassignment is adding. */
   readonly addingReplicas: readonly number[];
-  /** Those of the replicas that a reassignment removes once the added ones are in sync. */
+  /** The replicas that a reassignment removes once the added ones are in sync. */
   readonly removingReplicas: readonly number[];
   /** Out of the ISR, but known to hold everything committed (KIP-966). */
   readonly eligibleLeaderReplicas: readonly number[];
   /** The last leader, while neither the ISR nor the eligible replicas have a member that can lead (KIP-966). */
   readonly lastKnownElr: readonly number[];
-  /** Those of the replicas that their brokers cannot use. */
+  /** The replicas that their brokers cannot use. */
   readonly offlineReplicas: readonly number[];
   /**
-   * Those of the ISR that have lost records which no other replica is known to have; absent if there are none. They
-   * are offline until an operator accepts the loss, and stay here until they have confirmed that they go on without.
+   * ISR members that lost records which no other replica is known to have. Absent if there are none. They stay offline
+   * until an operator accepts the loss, and stay listed until they confirm that they have resumed without the records.
    */
   readonly lostReplicas?: readonly LostReplicaImage[] | undefined;
-  /** Of a partition that is or was a mirror. */
+  /** Set if the partition is or was a mirror. */
   readonly mirror?: MirrorPartitionImage | undefined;
 }
 
-/** Which topic of another cluster a topic follows, or followed before it was promoted. */
+/** The source topic in another cluster that a topic mirrors, or mirrored before it was promoted. */
 export interface MirrorTopicImage {
   readonly link: string;
   readonly topic: string;
   /** Empty while it is not known. */
   readonly topicId: string;
-  /** Ids of the clusters through which its records come, the nearest last. */
+  /** The ids of the clusters that the records pass through, nearest last. */
   readonly clusters: readonly string[];
   readonly state: 'mirroring' | 'paused' | 'promoted';
 }
@@ -126,7 +125,7 @@ export interface TopicImage {
   readonly mirror?: MirrorTopicImage | undefined;
 }
 
-/** Whether the topic takes records from its source alone. */
+/** Whether the topic accepts records only from its source. */
 export function isMirror({ mirror }: TopicImage): boolean {
   return mirror !== undefined && mirror.state !== 'promoted';
 }
@@ -139,7 +138,7 @@ export class TopicsImage {
     readonly byId: PersistentMap<string, TopicImage>,
     /** Name to id. */
     readonly idsByName: PersistentMap<string, string>,
-    /** Names with '.' and '_' made equal, to the one topic that may bear such a name. */
+    /** Maps each collision key (a name with '.' and '_' made equal) to the one topic that has it. */
     readonly namesByCollisionKey: PersistentMap<string, string>,
   ) {}
 
@@ -165,7 +164,10 @@ export class TopicsImage {
   }
 }
 
-/** What a configuration belongs to. A broker's name is its id as text, or '' for all brokers; a quota's is the path of its entity. */
+/**
+ * A configurable resource. A broker's name is its id as a string, or '' for all brokers. A quota's name is its entity
+ * path.
+ */
 export interface ConfigResource {
   readonly type: 'topic' | 'broker' | 'user' | 'acl' | 'mirror' | 'quota' | 'client-metrics' | 'group' | 'tenant';
   readonly name: string;
@@ -179,14 +181,14 @@ export class ConfigsImage {
     readonly topics: PersistentMap<string, ReadonlyMap<string, string>>,
     readonly brokers: PersistentMap<string, ReadonlyMap<string, string>>,
     readonly users: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
-    /** Access rules, all under the name ''. */
+    /** ACLs, all under the name ''. */
     readonly acls: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
     /** Links to other clusters, by name. */
     readonly mirrors: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
     readonly quotas: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
-    /** What is wanted of clients' metrics, by the subscription's name. */
+    /** Client metrics subscriptions, by name. */
     readonly clientMetrics: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
-    /** Of consumer groups, by id. */
+    /** Consumer group configurations, by group id. */
     readonly groups: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
     /** By name; see tenants.ts. */
     readonly tenants: PersistentMap<string, ReadonlyMap<string, string>> = PersistentMap.empty(),
@@ -220,7 +222,7 @@ export class ConfigsImage {
     }
   }
 
-  /** The same but for all configurations of one type. */
+  /** Returns a copy with all configurations of one type replaced. */
   with(type: ConfigResource['type'], all: PersistentMap<string, ReadonlyMap<string, string>>): ConfigsImage {
     return new ConfigsImage(
       type === 'topic' ? all : this.topics,
@@ -239,7 +241,7 @@ export class ConfigsImage {
 const NOTHING_SET: ReadonlyMap<string, string> = new Map();
 
 export interface MetadataImage {
-  /** The first metadata offset that is not in it. */
+  /** The first metadata offset that the image does not include. */
   readonly offset: number;
   /** Raft term in which its last record was written. */
   readonly term: number;
@@ -248,13 +250,13 @@ export interface MetadataImage {
   readonly brokers: PersistentMap<number, BrokerImage>;
   readonly topics: TopicsImage;
   readonly configs: ConfigsImage;
-  /** First producer id that no block contains yet. */
+  /** The first producer id that has not been allocated to a block. */
   readonly nextProducerId: number;
   /** Feature name to level; a feature at 0 is absent. */
   readonly features: ReadonlyMap<string, number>;
 }
 
-/** What an empty log says. */
+/** The image of an empty log. */
 export const emptyImage: MetadataImage = Object.freeze({
   offset: 0,
   term: 0,
@@ -266,7 +268,7 @@ export const emptyImage: MetadataImage = Object.freeze({
   features: new Map<string, number>(),
 });
 
-/** The endpoint of a name, if the broker has it. */
+/** The broker's endpoint with this name, if any. */
 export function endpointOf(broker: BrokerImage, name: string): EndpointImage | undefined {
   return broker.endpoints.find((endpoint) => endpoint.name === name);
 }
@@ -276,15 +278,15 @@ export const CLIENT_LISTENER = 'CLIENT';
 /** Listener name under which other services reach a broker. */
 export const INTERNAL_LISTENER = 'INTERNAL';
 
-/** Under this name a broker registers its port for clients of Apache Kafka. No listener can be called so. */
+/** The endpoint name under which a broker registers its Kafka listener. It is not a valid listener name. */
 export const KAFKA_ENDPOINT = 'kafka.listener';
 
-/** Where clients of a listener reach a broker: by the listener of the same name, where it has one. */
+/** A broker's endpoint for the clients of a listener, preferring its listener of the same name. */
 export function clientEndpointOf(broker: BrokerImage, listener = CLIENT_LISTENER): EndpointImage | undefined {
   return endpointOf(broker, listener) ?? endpointOf(broker, CLIENT_LISTENER) ?? broker.endpoints[0];
 }
 
-/** Where nodes reach a broker. `listener`: inter.broker.listener.name, where the calling node is told one. */
+/** A broker's endpoint for other nodes. `listener` is the caller's inter.broker.listener.name, if set. */
 export function nodeEndpointOf(broker: BrokerImage, listener = INTERNAL_LISTENER): EndpointImage | undefined {
   return endpointOf(broker, listener) ?? endpointOf(broker, INTERNAL_LISTENER) ?? clientEndpointOf(broker);
 }

@@ -1,6 +1,6 @@
 /**
- * What a link to another cluster is configured with. A link is there while it has any of these. It holds no secrets:
- * passwords and keys are in files that each broker can read.
+ * The configuration of a link to another cluster. A link exists as long as any of these keys is set. It contains no
+ * secrets: passwords and keys are in files that each broker can read.
  */
 import { boolean, custom, defineConfig, enumeration, integer, key, long, string } from '@barnabas/common/config';
 
@@ -12,7 +12,7 @@ const places = string({
 });
 const pattern = custom({
   allowed: 'a regular expression',
-  // Throws for what is none; what the matcher lacks beside that is told in the link's problems.
+  // Throws for an invalid regular expression. Syntax that the matcher lacks is reported in the link's problems.
   read(value) {
     ''.search(value);
     return value;

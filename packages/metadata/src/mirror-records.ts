@@ -1,4 +1,4 @@
-/** Mirrors as records and messages have them, and as images do. docs/protocols/mirroring.md says what they mean. */
+/** Converts mirror state between records or messages and images. See docs/protocols/mirroring.md for its meaning. */
 import type { internal } from '@barnabas/protocol';
 import { v1 } from '@barnabas/protocol';
 import type { MirrorPartitionImage, MirrorTopicImage, PartitionImage } from './image.js';
@@ -36,7 +36,7 @@ export function mirrorPartitionMessage(mirror: MirrorPartitionImage): internal.M
   };
 }
 
-/** As a part of a partition's image: nothing where it is no mirror. */
+/** The `mirror` field of a partition image, or no field if the partition is not a mirror. */
 export function mirrorPartitionOf(message: internal.MirrorPartitionState | undefined): Pick<PartitionImage, 'mirror'> {
   if (message === undefined) return {};
   const { sourceEpochs, promotedLeaderEpoch, cut } = message;

@@ -1,13 +1,13 @@
 /**
- * An immutable map: `set` and `delete` return a new map that shares all but the changed path with
- * the old one. A hash array mapped trie, 32 ways a level; a change copies about log32(size) small
- * nodes, so an image of a hundred thousand topics changes one of them in a microsecond.
+ * An immutable map: `set` and `delete` return a new map that shares everything but the changed path with the old one.
+ * It is a hash array mapped trie with 32-way branching. A change copies about log32(size) small nodes, so updating one
+ * of a hundred thousand topics takes a microsecond.
  *
  * Invariants:
- *   PM1  a map once handed out never changes
+ *   PM1  a map never changes once it has been returned
  *   PM2  no branch is empty
- *   PM3  leaves whose hashes are equal form a chain, in no particular order
- * Iteration follows the hashes: the same keys give the same order in every process, apart from chains.
+ *   PM3  leaves with equal hashes form a chain, in no particular order
+ * Iteration is in hash order, so the same keys give the same order in every process, except within chains.
  */
 
 type Key = string | number;
@@ -23,7 +23,7 @@ interface Leaf<K, V> {
 
 interface Branch<K, V> {
   readonly kind: 'branch';
-  /** Bit i is set where a child stands at position i; children are dense, in order of position. */
+  /** Bit i is set if position i has a child. The children array is dense and ordered by position. */
   readonly bitmap: number;
   readonly children: readonly Node<K, V>[];
 }
@@ -56,7 +56,7 @@ export class PersistentMap<K extends Key, V> implements Iterable<readonly [K, V]
     return find(this.#root, hashOf(key), key) !== undefined;
   }
 
-  /** The map with `key` at `value`; the map itself when it is there already. */
+  /** Returns a map with `key` set to `value`, or this map if it already has that value. */
   set(key: K, value: V): PersistentMap<K, V> {
     const hash = hashOf(key);
     const present = find(this.#root, hash, key);
@@ -66,7 +66,7 @@ export class PersistentMap<K extends Key, V> implements Iterable<readonly [K, V]
     return new PersistentMap(root, present === undefined ? this.size + 1 : this.size);
   }
 
-  /** The map without `key`; the map itself when it is not there. */
+  /** Returns a map without `key`, or this map if the key is absent. */
   delete(key: K): PersistentMap<K, V> {
     const hash = hashOf(key);
     if (this.#root === undefined || find(this.#root, hash, key) === undefined) return this;
@@ -109,7 +109,7 @@ function bitFor(hash: number, shift: number): number {
   return 1 << ((hash >>> shift) & MASK);
 }
 
-/** Position of `bit` among the children that `bitmap` says are there. */
+/** The index in the children array of the position `bit`. */
 function indexOf(bitmap: number, bit: number): number {
   let below = bitmap & (bit - 1);
   below -= (below >>> 1) & 0x55555555;

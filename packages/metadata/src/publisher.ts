@@ -1,23 +1,23 @@
-/** Who is told about changes of metadata, and in which order. */
+/** The interfaces for observing metadata changes. */
 import type { ImageChanges } from './changes.js';
 import type { MetadataImage } from './image.js';
 
 /**
- * Told of every change, in order, one call after another; each publisher sees a change after the
- * publishers before it in the list. A publisher must not throw: what it throws is a fault of the node.
+ * Receives every change in order, one call at a time, after the publishers that precede it in the list. A publisher
+ * must not throw: an exception is a fatal fault of the node.
  */
 export interface MetadataPublisher {
   /** For logs. */
   readonly name: string;
-  /** `changes.base` is the image of the call before: the empty image at first. */
+  /** `changes.base` is the previous call's image, initially the empty image. */
   publish(changes: ImageChanges, image: MetadataImage): void;
 }
 
-/** Something that knows the newest image: the follower of a broker or a gateway, or a controller. */
+/** A source of the latest image: a broker's or gateway's follower, or a controller. */
 export interface MetadataSource {
   readonly image: MetadataImage;
-  /** Node id of the active controller as last heard, or -1. */
+  /** The node id of the last known active controller, or -1. */
   readonly controllerId: number;
-  /** Resolves with true when the image satisfies the condition, with false when it has not in time. */
+  /** Resolves with true when the image satisfies the condition, or with false on timeout. */
   waitFor(condition: (image: MetadataImage) => boolean, timeoutMs: number): Promise<boolean>;
 }

@@ -1,4 +1,4 @@
-/** The quotas of callers as the metadata log has them: whose they are, their keys, and how they are described. */
+/** Client quotas in the metadata log: their entities, their keys, and DescribeClientQuotas. */
 import { defineConfig, double, key, long } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
 import { BarnabasError, QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
@@ -6,10 +6,10 @@ import type { QuotaEntity, v1 } from '@barnabas/protocol';
 import { isIP } from 'node:net';
 import type { MetadataImage } from './image.js';
 
-/** The greatest rate; also what a quota is that is not set. */
+/** The maximum rate, which is also the value of an unset quota. */
 const RATE_MAX = Number.MAX_SAFE_INTEGER;
 
-/** Of callers, whatever they come from. */
+/** The quotas that apply to callers regardless of their address. */
 export const callerQuotas = {
   producer_byte_rate: key(long({ min: 1 }), {
     default: RATE_MAX,
@@ -39,7 +39,10 @@ export const quotaConfig = defineConfig({
 
 export type QuotaKey = keyof ConfigOf<typeof quotaConfig>;
 
-/** Throws INVALID_CONFIG for a key that says nothing about the entity: connections have an address before a user. */
+/**
+ * Throws INVALID_CONFIG if the key does not apply to the entity. Connection quotas are per address, because the user is
+ * not yet known.
+ */
 export function checkQuotaKey(entity: QuotaEntity, key: string): void {
   if ((key === 'connection_creation_rate') === (entity.ip !== undefined)) return;
   const has = entity.ip === undefined ? 'users and clients have no quota' : 'addresses have no quota';
@@ -49,7 +52,7 @@ export function checkQuotaKey(entity: QuotaEntity, key: string): void {
 const MAX_PATH_LENGTH = 2_048;
 const PATH = /^(?:users\/([^/]+)(?:\/clients\/([^/]+))?|clients\/([^/]+)|ips\/([^/]+))$/;
 
-/** Throws INVALID_REQUEST for what is no path of an entity, or not its one spelling. */
+/** Throws INVALID_REQUEST unless the path is a valid entity path in canonical form. */
 export function parseQuotaPath(path: string): QuotaEntity {
   const [, user, clientOfUser, client, ip] = PATH.exec(path) ?? [];
   const entity = {
@@ -78,7 +81,7 @@ function decoded(name: string): string | null {
   }
 }
 
-/** IPv4, or IPv6 in the form in which systems write it, so that it equals a caller's. */
+/** Accepts IPv4, or IPv6 in canonical form so that it compares equal to a caller's address. */
 function isAddress(text: string): boolean {
   const version = isIP(text);
   return version === 4 || (version === 6 && new URL(`http://[${text}]/`).hostname === `[${text}]`);
@@ -86,7 +89,7 @@ function isAddress(text: string): boolean {
 
 const TYPES = { user: 'user', 'client-id': 'clientId', ip: 'ip' } as const;
 
-/** AdminService/DescribeClientQuotas, from what the metadata log says. */
+/** Implements AdminService/DescribeClientQuotas from the metadata image. */
 export function describeClientQuotas(
   { configs }: Pick<MetadataImage, 'configs'>,
   request: v1.DescribeClientQuotasRequest,
@@ -110,7 +113,7 @@ function toEntityParts(entity: QuotaEntity): v1.ClientQuotaEntityPart[] {
   });
 }
 
-/** Whether a quota's entity is among those asked for. Throws INVALID_REQUEST for a request that makes no sense. */
+/** Returns a predicate for the requested entities. Throws INVALID_REQUEST for invalid filters. */
 function filterOf({ filters, strict }: v1.DescribeClientQuotasRequest): (entity: QuotaEntity) => boolean {
   const wanted = new Map<keyof QuotaEntity, v1.ClientQuotaFilter['match']>();
   for (const { entityType, match } of filters) {

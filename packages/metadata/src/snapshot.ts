@@ -1,9 +1,8 @@
 /**
- * An image as the records that make it: replaying them into an empty image gives an equal one.
- * Used where the log before an offset is gone: by Raft's snapshots and for followers far behind.
+ * Serializes an image as records. Replaying them into an empty image produces an equal image. Used when the earlier log
+ * has been discarded: for Raft snapshots, and for followers that are far behind.
  *
- * Lazy: yields record by record from an immutable image, so that a snapshot takes no more memory
- * than the piece being sent.
+ * Records are generated lazily from the immutable image, so a snapshot needs memory only for the chunk being sent.
  */
 import { assert } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
@@ -31,13 +30,13 @@ export function* snapshotRecords(image: MetadataImage): Generator<internal.Metad
   yield* configRecords(ConfigRecordResourceType.GROUP, image.configs.groups);
   yield* configRecords(ConfigRecordResourceType.TENANT, image.configs.tenants);
   if (image.nextProducerId > 0) {
-    // Who got the last block does not matter any more: only that it is gone.
+    // Only the next unallocated id matters, not which broker received the last block.
     const producerIds = { brokerId: -1, brokerEpoch: -1, nextProducerId: image.nextProducerId };
     yield { record: { $case: 'producerIds', producerIds } };
   }
 }
 
-/** The snapshot in pieces of about `pieceBytes` each, for streams and for Raft's disk. */
+/** The snapshot in chunks of about `pieceBytes` each, for streams and for Raft's storage. */
 export function* snapshotChunks(
   image: MetadataImage,
   pieceBytes: number,
@@ -59,12 +58,12 @@ export function* snapshotChunks(
   yield piece(records, true);
 }
 
-/** Makes an image of a snapshot's pieces, which come in their order. */
+/** Builds an image from a snapshot's chunks, which must arrive in order. */
 export class SnapshotLoader {
   readonly #delta = new MetadataDelta(emptyImage);
   #endOffset: number | undefined;
 
-  /** The image, with the last piece. */
+  /** Adds a chunk, and returns the image after the last one. */
   add(chunk: internal.MetadataSnapshotChunk): MetadataImage | undefined {
     const { endOffset, term, records, last } = chunk;
     this.#endOffset ??= endOffset;
@@ -74,7 +73,7 @@ export class SnapshotLoader {
   }
 }
 
-/** Near enough to cut pieces by; measuring exactly would be encoding twice. */
+/** An estimate that is good enough for chunking. An exact size would require encoding twice. */
 export function estimatedRecordBytes({ record }: internal.MetadataRecord): number {
   switch (record?.$case) {
     case 'partition':
@@ -136,7 +135,7 @@ function* topicRecords(image: MetadataImage): Generator<internal.MetadataRecord,
   }
 }
 
-/** As the messages of records and of MetadataService have them. */
+/** Converts lost replicas to the messages used in records and by MetadataService. */
 export function lostReplicaMessages(replicas: PartitionImage['lostReplicas']): internal.LostReplica[] {
   return (replicas ?? []).map(({ brokerId, fromOffset = -1, toOffset = -1 }) => ({ brokerId, fromOffset, toOffset }));
 }

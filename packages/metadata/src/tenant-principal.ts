@@ -1,2 +1,2 @@
-/** The principal of access rules for all users of a tenant: rules of an operator may name it too. */
+/** The ACL principal that represents all users of a tenant. Operators can also use it in their own ACLs. */
 export const tenantPrincipal = (tenant: string): string => `Tenant:${tenant}`;

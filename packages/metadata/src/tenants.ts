@@ -1,13 +1,13 @@
 /**
- * Tenants: teams that share a cluster. A tenant owns a prefix of names, has users, and limits. The metadata log keeps it as
- * a configuration; what follows from it is worked out here, the same on every node:
- *   access rules   its users may do everything with topics, groups and transactional ids below the prefix
- *   quotas         one account on each node for all its users, beside those of their own
- *   limits         on topics and partitions (controller), and on stored bytes (leaders)
+ * Tenants are teams that share a cluster. Each has a name prefix, users and limits. The metadata log stores a tenant as
+ * a configuration, from which every node derives the same:
+ *   ACLs           its users have full access to the topics, groups and transactional ids with the prefix
+ *   quotas         one quota per node shared by all its users, in addition to their individual quotas
+ *   limits         on topics and partitions (enforced by the controller), and on stored bytes (by leaders)
  *
- * Invariants (tenant-control.ts of the controller upholds them):
- *   TE1  no tenant's prefix begins with another's
- *   TE2  a user belongs to one tenant at most
+ * Invariants (maintained by the controller's tenant-control.ts):
+ *   TE1  no tenant's prefix starts with another's
+ *   TE2  a user belongs to at most one tenant
  */
 import { custom, defineConfig, integer, key, long, string } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
@@ -16,7 +16,7 @@ import type { ConfigsImage } from './image.js';
 import { callerQuotas } from './quota-config.js';
 import { tenantPrincipal } from './tenant-principal.js';
 
-/** Between names in a text: names from certificates have commas. */
+/** Separates user names. It is not a comma, because certificate names contain commas. */
 const SEPARATOR = ';';
 
 const users = custom<readonly string[]>({
@@ -28,7 +28,7 @@ const users = custom<readonly string[]>({
   write: (names) => names.join(SEPARATOR),
 });
 
-/** Begins with a letter or digit: names that begin otherwise are the cluster's own. */
+/** A prefix starts with a letter or digit. Other names are reserved for the cluster. */
 const prefix = string({
   pattern: /^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$/,
   allowed: "1 to 100 letters, digits, '.', '_' and '-', the first a letter or digit",
@@ -61,7 +61,7 @@ export interface Tenant {
   readonly name: string;
   readonly prefix: string;
   readonly settings: TenantSettings;
-  /** What is set, as text. */
+  /** The explicitly set keys, as strings. */
   readonly entries: ReadonlyMap<string, string>;
 }
 
@@ -73,11 +73,11 @@ export function tenantOf(name: string, entries: ReadonlyMap<string, string>): Te
 /** A user's name without `User:`. */
 export const userOf = (principal: string): string => principal.replace(/^[^:]*:/, '');
 
-/** The tenants of a cluster, looked up quickly. */
+/** A cluster's tenants, indexed by user and by prefix. */
 export class Tenants {
   static readonly #known = new WeakMap<ConfigsImage['tenants'], Tenants>();
 
-  /** Made once for each state of the metadata. */
+  /** Cached for each version of the tenant metadata. */
   static of({ tenants }: Pick<ConfigsImage, 'tenants'>): Tenants {
     const known = Tenants.#known.get(tenants);
     if (known !== undefined) return known;
@@ -98,12 +98,12 @@ export class Tenants {
     this.#lengths = new Set(all.map(({ prefix: own }) => own.length));
   }
 
-  /** Undefined for a user of none. */
+  /** The user's tenant, or undefined if it has none. */
   ofUser(principal: string): Tenant | undefined {
     return this.#byUser.size === 0 ? undefined : this.#byUser.get(userOf(principal));
   }
 
-  /** Whose the topic is. */
+  /** The tenant that owns the topic. */
   ofTopic(name: string): Tenant | undefined {
     for (const length of this.#lengths) {
       const found = this.#byPrefix.get(name.slice(0, length));
@@ -112,7 +112,7 @@ export class Tenants {
     return undefined;
   }
 
-  /** What their users may do. */
+  /** The implicit ACLs of all tenants' users. */
   rules(): readonly AccessRule[] {
     return this.all.flatMap(({ name, prefix: resourceName }) =>
       (['TOPIC', 'GROUP', 'TRANSACTIONAL_ID'] as const).map((resourceType) => ({

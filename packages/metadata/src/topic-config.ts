@@ -1,22 +1,22 @@
 /**
- * What can be configured on a topic: Kafka's keys, defaults and limits, one key for everything that
- * the partition log, the leader and elections act on, and no key that does nothing: no
- * compression.lz4.level, for example, since the lz4 codec here has one level.
+ * Topic configuration, with Kafka's keys, defaults and limits. There is a key for everything that the partition log,
+ * the leader and elections act on, and no key without an effect. For example, there is no compression.lz4.level,
+ * because this lz4 codec has only one level.
  *
- * Every topic key has a broker key that gives its default for topics that do not set it: Kafka's
- * "server default property" (`retention.ms` ↔ `log.retention.ms`). Brokers take these keys into their
- * own definition (`topicDefaultKeys`), so that both names are read by one rule.
+ * Every topic key has a broker key that provides its default: Kafka's "server default property" (`retention.ms` ↔
+ * `log.retention.ms`). Brokers include these keys in their own definition (`topicDefaultKeys`), so both names are
+ * parsed in the same way.
  *
- * One default differs from Kafka's: flush.messages is 1, not unlimited. A record acknowledged with
- * acks=all is then on the disk of every replica in sync and outlives all of them losing power at
- * once; writes that wait together share a sync, so it costs far less than a sync a record.
+ * One default differs from Kafka's: flush.messages is 1 rather than unlimited. A record acknowledged with acks=all is
+ * then on the disk of every in-sync replica, and survives a simultaneous power loss on all of them. Concurrent writes
+ * share a sync, so this costs far less than one sync per record.
  */
 import { boolean, defineConfig, double, enumeration, integer, key, list, long, string } from '@barnabas/common/config';
 import type { ConfigKeys, ValuesOf } from '@barnabas/common/config';
 
 const HOUR_MS = 3_600_000;
 const WEEK_MS = 7 * 24 * HOUR_MS;
-/** Kafka's Long.MAX_VALUE, as far as this code can count. */
+/** Represents Kafka's Long.MAX_VALUE with the largest safe integer. */
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
 
 const cleanupPolicies = {
@@ -24,7 +24,7 @@ const cleanupPolicies = {
   allowed: 'delete, compact, or both',
 };
 
-/** Replicas whose replication may be throttled: all of a topic, or partition and broker of each. */
+/** The replicas to throttle: `*` for all of a topic's replicas, or a list of partition:broker pairs. */
 const throttledReplicas = list(string({ pattern: /^(\*|\d+:\d+)$/, allowed: '* or partition:broker' }), {
   unique: true,
 });
@@ -170,7 +170,7 @@ export type TopicConfigKey = keyof typeof topicKeys;
 /** The effective configuration of a topic, under Kafka's own keys. */
 export type TopicConfig = ValuesOf<typeof topicKeys>;
 
-/** Which broker key gives the default of a topic key. */
+/** Maps each topic key to the broker key that provides its default. */
 export const brokerSynonyms = {
   'cleanup.policy': 'log.cleanup.policy',
   'compression.gzip.level': 'compression.gzip.level',
@@ -210,8 +210,8 @@ type Synonyms = typeof brokerSynonyms;
 type TopicDefaultKeys = { readonly [K in TopicConfigKey as Synonyms[K]]: (typeof topicKeys)[K] };
 
 /**
- * The broker keys that give topics their defaults: for a broker's own definition (`defineConfig({
- * ...topicDefaultKeys, … })`). All of them can be set while brokers run.
+ * The broker keys that provide topic defaults, for inclusion in a broker's own definition (`defineConfig({
+ * ...topicDefaultKeys, … })`). All of them are dynamic.
  */
 export const topicDefaultKeys = Object.fromEntries(
   Object.entries(topicKeys).map(([name, definition]) => [
@@ -220,7 +220,7 @@ export const topicDefaultKeys = Object.fromEntries(
   ]),
 ) as unknown as TopicDefaultKeys;
 
-/** The rates at which a broker brings replicas up to date (KIP-73). Both can be set while brokers run. */
+/** The replication throttle rates for replicas that are catching up (KIP-73). Both are dynamic. */
 export const replicationThrottleKeys = {
   'follower.replication.throttled.rate': key(long({ min: 1 }), {
     default: UNLIMITED,
@@ -234,7 +234,7 @@ export const replicationThrottleKeys = {
   }),
 } as const satisfies ConfigKeys;
 
-/** For every node that answers clients: any of them makes tokens. */
+/** These keys apply to every node that serves clients, because any of them can issue tokens. */
 export const delegationTokenKeys = {
   'delegation.token.max.lifetime.ms': key(long({ min: 1 }), {
     default: WEEK_MS,
@@ -246,7 +246,7 @@ export const delegationTokenKeys = {
   }),
 } as const satisfies ConfigKeys;
 
-/** How much nodes say while they run. */
+/** The dynamic log level. */
 export const loggingKeys = {
   'log.level': key(enumeration(['debug', 'info', 'warn', 'error']), {
     default: null,
@@ -255,10 +255,10 @@ export const loggingKeys = {
   }),
 } as const satisfies ConfigKeys;
 
-/** Stands for all directories of a broker. */
+/** The wildcard for all directories of a broker. */
 export const ALL_LOG_DIRS = '*';
 
-/** Which disks of a broker take no new logs (KIP-1066). */
+/** The log directories that accept no new logs (KIP-1066). */
 export const cordonKeys = {
   'cordoned.log.dirs': key(list(string({ minLength: 1 })), {
     default: [],
@@ -267,7 +267,7 @@ export const cordonKeys = {
   }),
 } as const satisfies ConfigKeys;
 
-/** What can be changed on brokers while they run. */
+/** The broker keys that can be changed at runtime. */
 export const dynamicBrokerConfig = defineConfig({
   ...topicDefaultKeys,
   ...replicationThrottleKeys,

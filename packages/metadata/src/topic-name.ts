@@ -5,7 +5,7 @@ export const MAX_TOPIC_NAME_LENGTH = 249;
 
 const LEGAL = /^[a-zA-Z0-9._-]+$/;
 
-/** What is wrong with a topic name, as a sentence; undefined if nothing is. */
+/** Describes why a topic name is invalid, or returns undefined if it is valid. */
 export function topicNameProblem(name: string): string | undefined {
   if (name === '') return 'a topic name must not be empty';
   if (name === '.' || name === '..') return `a topic must not be named "${name}"`;
@@ -18,12 +18,12 @@ export function topicNameProblem(name: string): string | undefined {
   return undefined;
 }
 
-/** Metric names write '.' as '_', so `a.b` and `a_b` would be one there. Undefined for names with neither. */
+/** Metric names replace '.' with '_', so `a.b` and `a_b` would collide. Undefined for a name with neither. */
 export function collisionKey(name: string): string | undefined {
   return name.includes('.') || name.includes('_') ? name.replaceAll('.', '_') : undefined;
 }
 
-/** Topics that Barnabas keeps for itself. */
+/** Barnabas's internal topics. */
 const INTERNAL = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state']);
 
 export function isInternalTopic(name: string): boolean {
@@ -31,19 +31,19 @@ export function isInternalTopic(name: string): boolean {
 }
 
 /**
- * The schema registry's topic. Nodes make it as they make internal ones; else it is like any other, so that a mirror of a
- * Kafka cluster can bring its schemas.
+ * The schema registry's topic. Nodes create it like an internal topic, but it is otherwise a regular one, so that a
+ * mirror of a Kafka cluster can copy its schemas.
  */
 export const SCHEMAS_TOPIC = '_schemas';
 
-/** What streams and tables of SQL are (docs/sql.md). */
+/** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
 export const SQL_TOPIC = '_sql';
 
 export function isMadeByNodes(name: string): boolean {
   return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC;
 }
 
-/** The topic by whose access rules a subject of the registry goes: `orders` for `orders-value`, else one of its own name. */
+/** The topic whose ACLs govern a registry subject: `orders` for `orders-value`, or else the subject's own name. */
 export function topicOfSubject(subject: string): string {
   return subject.replace(/(?<=.)-(key|value)$/, '');
 }

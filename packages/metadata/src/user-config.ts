@@ -1,9 +1,9 @@
-/** What the metadata log keeps of a user: SCRAM credentials, as Kafka writes them. They hold no password. */
+/** A user's configuration in the metadata log: SCRAM credentials in Kafka's format, which contain no password. */
 import { defineConfig, key, string } from '@barnabas/common/config';
 import { DELEGATION_TOKEN, delegationTokenType } from './acls/delegation-token.js';
 
 const BASE64 = '[A-Za-z0-9+/]+={0,2}';
-/** From 4,096 to 16,384 iterations: fewer are no protection, more hold a node up. */
+/** From 4,096 to 16,384 iterations. Fewer give too little protection, and more would stall a node. */
 const ITERATIONS = '(409[6-9]|4[1-9]\\d\\d|[5-9]\\d{3}|1[0-5]\\d{3}|16[0-2]\\d\\d|163[0-7]\\d|1638[0-4])';
 
 const credential = string({

@@ -8,7 +8,7 @@ export function isUuid(text: string): boolean {
   return UUID.test(text);
 }
 
-/** Like Kafka's, it never begins with '-', so that no command line takes it for an option. */
+/** As in Kafka, the id never starts with '-', so that it is not mistaken for a command-line option. */
 export function randomUuid(random: Random): string {
   const text = encode(randomBytes(random));
   return text.startsWith('-') ? randomUuid(random) : text;

@@ -1,11 +1,12 @@
 /**
- * Kafka's access rules: who may do what on which resource. Pure: rules in, a decision with its reason out.
+ * Evaluates Kafka-style ACLs. Pure: takes the rules and returns a decision with its reason.
  *
- * A denial wins over any allowance. READ, WRITE, DELETE and ALTER include DESCRIBE; ALTER_CONFIGS includes
- * DESCRIBE_CONFIGS; CREATE on the cluster includes CREATE on each topic. Without a rule for a resource nothing is
- * allowed on it, unless the cluster is told otherwise.
+ * DENY takes precedence over ALLOW. READ, WRITE, DELETE and ALTER imply DESCRIBE; ALTER_CONFIGS implies
+ * DESCRIBE_CONFIGS; CREATE on the cluster implies CREATE on every topic. A resource without ACLs is inaccessible unless
+ * the cluster is configured otherwise.
  *
- * The name `*` asks for all resources of a type: every rule of the type may deny it, and only one for `*` allows it.
+ * A request for the name `*` covers all resources of a type. Any ACL of that type can deny it, and only an ACL for `*`
+ * can allow it.
  */
 import { fromKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError, CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
@@ -15,7 +16,7 @@ import { tenantPrincipal } from '../tenant-principal.js';
 export { CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
 export type { AccessRule, Operation, PatternType, ResourceType } from '@barnabas/protocol';
 
-/** Something that a caller wants to do. */
+/** An operation on a resource that a caller requests. */
 export interface Access {
   readonly operation: Exclude<Operation, 'ALL'>;
   readonly resourceType: ResourceType;
@@ -23,9 +24,9 @@ export interface Access {
 }
 
 export interface AccessSettings {
-  /** super.users: may do anything. */
+  /** super.users: principals that may perform any operation. */
   readonly superUsers: ReadonlySet<string>;
-  /** allow.everyone.if.no.acl.found: a resource without rules is open. */
+  /** allow.everyone.if.no.acl.found: anyone may access a resource that has no ACLs. */
   readonly openWithoutRules: boolean;
 }
 
@@ -35,13 +36,13 @@ export interface AccessDecision {
   readonly reason: string;
 }
 
-/** Who belongs to which tenant, and what follows from that. */
+/** Tenant membership, and the ACLs that it implies. */
 export interface Memberships {
   ofUser(principal: string): { readonly name: string } | undefined;
   rules(): readonly AccessRule[];
 }
 
-/** Throws INVALID_CONFIG that says what is wrong with a rule. */
+/** Parses an ACL. Throws INVALID_CONFIG with the reason if it is invalid. */
 export function parseRule(key: string, effect: string): AccessRule {
   const refuse = (why: string): never => {
     throw new BarnabasError('INVALID_CONFIG', `${key} is no access rule: ${why}`);
@@ -73,7 +74,7 @@ export function parseRule(key: string, effect: string): AccessRule {
   if (resourceType === 'CLUSTER' && resourceName !== CLUSTER_NAME)
     return refuse(`the cluster is called ${CLUSTER_NAME}`);
   const rule = { resourceType, patternType, resourceName, principal, host, operation, allow: effect === 'ALLOW' };
-  // One text for one rule: otherwise it could be there twice.
+  // Require the canonical form, so that the same ACL cannot be stored twice.
   return ruleKey(rule) === key ? rule : refuse('it must be written without spaces');
 }
 
@@ -83,15 +84,15 @@ const INCLUDED_IN: Partial<Record<Operation, readonly Operation[]>> = {
 };
 
 /**
- * The rules of a cluster, looked up quickly: literal ones by name, prefixed ones by length. `all` has those that were
- * added; what tenants may do beside them follows from their prefixes.
+ * A cluster's ACLs, indexed by name for literal patterns and by length for prefixed ones. `all` lists the explicit
+ * ACLs. Tenants also have implicit ones, derived from their prefixes.
  */
 export class AccessRules {
   readonly all: readonly AccessRule[];
   readonly #literal = new Map<string, AccessRule[]>();
   readonly #prefixed = new Map<string, AccessRule[]>();
   readonly #lengths = new Set<number>();
-  /** By principal: the principals of rules that name the same certificate as Kafka spells it. */
+  /** Maps a principal to the ACL principals that name the same certificate in Kafka's format. */
   readonly #kafkaSpellings = new Map<string, Set<string>>();
 
   constructor(
@@ -135,7 +136,7 @@ export class AccessRules {
     return { allowed: false, rule: undefined, reason: 'no rule allows it' };
   }
 
-  /** Of the rules about a resource those that may allow it, and wider ones. */
+  /** The ACLs that can allow an access: those of the resource, and any broader ones. */
   #allowing({ operation, resourceType, resourceName }: Access, rules: readonly AccessRule[]): readonly AccessRule[] {
     if (operation === 'CREATE' && resourceType === 'TOPIC') {
       return [...rules, ...this.#about('CLUSTER', CLUSTER_NAME)];

@@ -1,6 +1,6 @@
 /**
- * Delegation tokens (KIP-48) as the metadata log keeps them: a user whose name is the token's id, with SCRAM credentials of
- * the token's HMAC, and one more entry that says for whom it logs in and for how long.
+ * Delegation tokens (KIP-48) in the metadata log. A token is stored as a user named after the token's id, with SCRAM
+ * credentials derived from the token's HMAC, and one more entry for its owner and lifetime.
  */
 import { string } from '@barnabas/common/config';
 
@@ -14,7 +14,7 @@ export interface DelegationToken {
   readonly requester: string;
   readonly renewers: readonly string[];
   readonly issuedAt: number;
-  /** It ends here unless it is renewed, and at `maxTime` whatever happens. */
+  /** The token expires at this time unless it is renewed, and always by `maxTime`. */
   readonly expiresAt: number;
   readonly maxTime: number;
 }
@@ -35,7 +35,7 @@ export function formatDelegationToken(token: DelegationToken): string {
   return `owner=${names[0]},requester=${names[1]},renewers=${names[2]},issued=${issuedAt},expires=${expiresAt},max=${maxTime}`;
 }
 
-/** Of the entries of a user; undefined for a user that is no token. */
+/** Parses the token in a user's entries. Returns undefined for a regular user. */
 export function delegationTokenOf(entries: ReadonlyMap<string, string>): DelegationToken | undefined {
   const match = FORM.exec(entries.get(DELEGATION_TOKEN) ?? '');
   if (match === null) return undefined;

@@ -1,7 +1,8 @@
 /**
- * Each call of AdminService, described once. From its entry follow its check of access (access/needs.ts), its quota
- * (quota/quota-control.ts), its way to the controller (service/admin-forwarder.ts, follower/controller-client.ts) and who must
- * have a handler for it. The command line, edges and Kafka's port make these calls, and so are under the same rules.
+ * The table of AdminService calls. A call's entry determines its authorization (access/needs.ts), its quota
+ * (quota/quota-control.ts), its routing to the controller (service/admin-forwarder.ts, follower/controller-client.ts),
+ * and which services must implement it. The CLI, edges and the Kafka listener all make these calls, so the same rules
+ * apply to them.
  */
 import { v1 } from '@barnabas/protocol';
 import type { Access } from '../acls/authorizer.js';
@@ -14,11 +15,12 @@ export type AdminMethod = keyof typeof v1.AdminServiceDefinition.methods;
 
 interface AdminCall {
   /**
-   * `controller`: brokers and gateways pass it on to the active controller, for as long as `timeout_ms` of its request says. An
-   * answer with a `metadata_offset` waits until their own image shows the change. `node`: they answer it themselves.
+   * `controller`: brokers and gateways forward the call to the active controller, within the request's `timeout_ms`. A
+   * response with a `metadata_offset` is held until their own image includes the change. `node`: they handle the call
+   * locally.
    */
   readonly by: 'controller' | 'node';
-  /** Making it twice does no harm, so it is sent to the controller again when its outcome is unknown. */
+  /** The call is idempotent, so it is retried at the controller if its outcome is unknown. */
   readonly repeatable?: true;
   readonly needs: Needs;
   /** How it counts against controller_mutation_rate. */
@@ -48,7 +50,7 @@ const TABLE = {
     by: 'controller',
     needs: ({ topics }: v1.CreateTopicsRequest) => [
       ...each('CREATE', 'TOPIC', names(topics)),
-      // A mirror reads the other cluster as the link, which may see more there than the caller.
+      // A mirror reads the remote cluster with the link's credentials, which may grant more than the caller's.
       ...(topics.some(({ mirror }) => mirror !== undefined) ? cluster('ALTER') : []),
     ],
     mutation: createTopics,
@@ -74,13 +76,13 @@ const TABLE = {
       resources.flatMap(({ resource }) => configs('ALTER_CONFIGS', resource)),
   },
   describeClientQuotas: { by: 'node', needs: on('DESCRIBE_CONFIGS') },
-  // The answer leaves out those that the caller has no part in (access/answers.ts).
+  // The response omits tenants that the caller has no access to (access/answers.ts).
   describeTenants: { by: 'controller', repeatable: true, needs: nothing },
   alterPartitionReassignments: { by: 'controller', needs: on('ALTER') },
   listPartitionReassignments: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
   electLeaders: { by: 'controller', needs: on('ALTER') },
   describeReplicas: { by: 'node', needs: on('DESCRIBE') },
-  // Asking a broker that is being emptied to be emptied changes nothing.
+  // Decommissioning a broker that is already being decommissioned has no effect.
   decommissionBroker: { by: 'controller', repeatable: true, needs: on('ALTER') },
   unregisterBroker: { by: 'controller', needs: on('ALTER') },
   describeQuorum: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
@@ -97,14 +99,14 @@ const TABLE = {
 
 export const ADMIN_CALLS: Readonly<Record<AdminMethod, AdminCall>> = TABLE;
 
-/** The calls that the controller answers. */
+/** The calls that the controller handles. */
 export type ControllerMethod = {
   [M in AdminMethod]: (typeof TABLE)[M]['by'] extends 'controller' ? M : never;
 }[AdminMethod];
 
 export const ADMIN_METHODS = Object.keys(TABLE) as readonly AdminMethod[];
 
-/** An object with a function for each call that the controller answers. The caller says which types these have. */
+/** Builds an object with one function per controller call. The caller supplies their types. */
 export function forControllerCalls<T extends Record<ControllerMethod, unknown>>(
   make: (method: ControllerMethod) => (request: never, options: never) => Promise<unknown>,
 ): T {

@@ -1,14 +1,14 @@
 /**
- * controller_mutation_rate (KIP-599): how many partitions a caller may create and delete. A request is looked at topic by
- * topic: those that come when the caller's account is overdrawn are refused with THROTTLING_QUOTA_EXCEEDED, the others
- * are done.
+ * Enforces controller_mutation_rate (KIP-599), the rate at which a caller may create and delete partitions. A request
+ * is evaluated topic by topic. Once the caller's quota is exhausted, further topics are rejected with
+ * THROTTLING_QUOTA_EXCEEDED, and the others are processed.
  */
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { MetadataImage } from '../image.js';
 
 type Run = (request: unknown) => Promise<unknown>;
-/** Takes so many partitions and returns 0, or takes none and returns how long to wait. */
+/** Charges this many partitions to the quota and returns 0, or charges none and returns the time to wait. */
 type Admit = (partitions: number) => number;
 
 export type Mutation = (request: never, image: MetadataImage, admit: Admit, run: Run) => Promise<unknown>;
@@ -40,7 +40,7 @@ async function change(changes: readonly Change[], admit: Admit, run: (wanted: un
   return { ...answer, results, throttleTimeMs };
 }
 
-/** What results have beside a name and an error. */
+/** The fields of a rejected result other than its name and error. */
 const NOTHING_DONE = { topicId: '', partitions: 0, replicationFactor: 0 };
 
 function refusal(waitMs: number): BarnabasError {

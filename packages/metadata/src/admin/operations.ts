@@ -1,10 +1,10 @@
-/** The words in which the tables of needs.ts and admin-calls.ts say what a call needs. */
+/** Helpers with which the tables in needs.ts and admin-calls.ts declare the permissions that a call requires. */
 import type { TopicsImage } from '../image.js';
 import { CLUSTER_NAME } from '../acls/authorizer.js';
 import type { Access, ResourceType } from '../acls/authorizer.js';
 
 export type Operation = Access['operation'];
-/** Of a message: all that must be allowed. `topics` are those of the cluster, for messages that name them by id. */
+/** Returns all permissions that a message requires. `topics` resolves topics that the message names by id. */
 export type Needs = (message: never, topics: TopicsImage) => readonly Access[];
 
 export const cluster = (operation: Operation): Access[] => [

@@ -1,11 +1,10 @@
 /**
- * Calls to the active controller, whichever it is: starts with the one that answered last, learns the
- * leader and the voters from a controller that does not lead (DescribeQuorum), goes round all known
- * controllers when none answers, and gives up at the caller's deadline with the last error.
+ * Sends calls to the active controller. It starts with the controller that last responded, discovers the leader and
+ * voters from a standby (DescribeQuorum), and cycles through all known controllers if none responds. At the caller's
+ * deadline it fails with the last error.
  *
- * What it retries: NOT_CONTROLLER and errors whose meaning is "back off" always, since nothing was
- * done; NETWORK_EXCEPTION and REQUEST_TIMED_OUT only for calls that may be made twice (`repeatable`),
- * since the controller may have acted.
+ * NOT_CONTROLLER and back-off errors are always retried, because the call had no effect. NETWORK_EXCEPTION and
+ * REQUEST_TIMED_OUT are retried only for idempotent (`repeatable`) calls, because the controller may have acted.
  */
 import { Backoff } from '@barnabas/common';
 import type { Clock, Logger, Random, Timers } from '@barnabas/common';
@@ -28,29 +27,29 @@ export interface ControllerClientOptions {
 }
 
 export interface ControllerCallOptions {
-  /** For all attempts together; 30,000 by default. */
+  /** The timeout for all attempts together. Defaults to 30,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** The caller for whom this node calls. */
+  /** The caller on whose behalf this node makes the call. */
   readonly onBehalfOf?: Caller | undefined;
 }
 
 interface Call<Res> {
   /** For logs and messages. */
   readonly what: string;
-  /** Making it twice does no harm. */
+  /** Whether the call is idempotent. */
   readonly repeatable: boolean;
   readonly send: (channel: Channel, options: CallOptions) => Promise<Res>;
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** Asking who leads is cheap and answered from memory: a controller that takes longer is as good as gone. */
+/** DescribeQuorum is cheap and served from memory, so a controller that takes longer is treated as unavailable. */
 const DESCRIBE_QUORUM_TIMEOUT_MS = 2_000;
 const BACKOFF = { minMs: 20, maxMs: 1_000 };
 
 type AdminStub = ServiceClient<v1.AdminServiceDefinition>;
 
-/** The calls of AdminService that the controller answers (admin-calls.ts). */
+/** The AdminService calls that the controller handles (admin-calls.ts). */
 export type AdminController = {
   readonly [M in ControllerMethod]: (
     request: Parameters<AdminStub[M]>[0],
@@ -82,7 +81,7 @@ export class ControllerClient {
     return this.#controller('BrokerHeartbeat', true, (c, o) => c.brokerHeartbeat(request, o), options);
   }
 
-  /** Opens the stream at the controller that answered last, if there is one. It is not retried. */
+  /** Opens the stream to the controller that last responded, if any. It is not retried. */
   watchBroker(
     request: internal.WatchBrokerRequest,
     signal: AbortSignal,
@@ -94,35 +93,35 @@ export class ControllerClient {
     return this.#controller('GatewayHeartbeat', true, (c, o) => c.gatewayHeartbeat(request, o), options);
   }
 
-  /** A block that is never used does no harm, so this may be asked twice. */
+  /** Safe to retry, because an unused block of ids is harmless. */
   allocateProducerIds(request: internal.AllocateProducerIdsRequest, options?: ControllerCallOptions) {
     return this.#controller('AllocateProducerIds', true, (c, o) => c.allocateProducerIds(request, o), options);
   }
 
-  /** Creating a topic that exists by now changes nothing, so this may be asked twice. */
+  /** Safe to retry, because an existing topic is left unchanged. */
   autoCreateTopics(request: internal.AutoCreateTopicsRequest, options?: ControllerCallOptions) {
     return this.#controller('AutoCreateTopics', true, (c, o) => c.autoCreateTopics(request, o), options);
   }
 
-  /** One that exists by now stays as it is, so this may be asked twice. */
+  /** Safe to retry, because an existing topic is left unchanged. */
   createInternalTopic(request: internal.CreateInternalTopicRequest, options?: ControllerCallOptions) {
     return this.#controller('CreateInternalTopic', true, (c, o) => c.createInternalTopic(request, o), options);
   }
 
   /**
-   * Not made twice by itself: an attempt whose outcome is unknown and one that is refused mean different
-   * things to the leader that proposes (docs/protocols/replication.md, race 8).
+   * Not retried automatically: the proposing leader must distinguish an unknown outcome from a rejection
+   * (docs/protocols/replication.md, race 8).
    */
   alterPartition(request: internal.AlterPartitionRequest, options?: ControllerCallOptions) {
     return this.#controller('AlterPartition', false, (c, o) => c.alterPartition(request, o), options);
   }
 
-  /** A replica that is out already stays out, so this may be said twice. */
+  /** Safe to retry, because a replica that is already offline stays offline. */
   reportOfflineReplicas(request: internal.ReportOfflineReplicasRequest, options?: ControllerCallOptions) {
     return this.#controller('ReportOfflineReplicas', true, (c, o) => c.reportOfflineReplicas(request, o), options);
   }
 
-  /** Saying again what is known already changes nothing, and a cut that was made has ended the leader epoch. */
+  /** Safe to retry: repeating known state has no effect, and a completed truncation has ended the leader epoch. */
   alterMirrorPartition(request: internal.AlterMirrorPartitionRequest, options?: ControllerCallOptions) {
     return this.#controller('AlterMirrorPartition', true, (c, o) => c.alterMirrorPartition(request, o), options);
   }
@@ -158,7 +157,7 @@ export class ControllerClient {
         const wait = backoff.next();
         const last = options.signal?.aborted === true || clock.monotonic() + wait >= deadline;
         const leader = error.errorName === 'NOT_CONTROLLER' ? await this.#leaderAt(target, options.signal) : undefined;
-        // One that refuses and calls itself the leader is about to stop, or to begin.
+        // A controller that rejects the call but claims to be the leader is about to step down or to become active.
         this.#target = leader !== undefined && isSame(leader, target) ? undefined : leader;
         if (last || !mayRetry(error, call.repeatable)) throw error;
         logger.debug('A call to a controller failed and is made again', {
@@ -171,7 +170,7 @@ export class ControllerClient {
     }
   }
 
-  /** Who leads, as that controller knows; undefined if it does not know or does not answer. */
+  /** Asks a controller for the leader. Returns undefined if it does not know or does not respond. */
   async #leaderAt(place: ControllerPlace, signal: AbortSignal | undefined): Promise<ControllerPlace | undefined> {
     const { controllers } = this.options;
     try {

@@ -1,12 +1,11 @@
 /**
- * Where the controllers are: addresses from the configuration, and those that the quorum has named
- * since. One for a node, shared by all that call controllers, so that what one part has learned
- * serves the others.
+ * The controllers' addresses: those from the configuration, and those that the quorum has reported since. Each node has
+ * one directory, shared by all components that call controllers.
  *
  * Invariants:
- *   CD1  there is always a controller to ask: configured addresses are never forgotten, since a list
- *        that was learned may be of voters that are all gone
- *   CD2  an id has one place at most, the newest that is known
+ *   CD1  there is always a controller to try: configured addresses are never dropped, because all the
+ *        discovered voters may be gone
+ *   CD2  an id maps to at most one address, the most recently reported
  */
 import { assert } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
@@ -14,11 +13,11 @@ import type { Address, QuorumVoter } from '@barnabas/common/config';
 
 /** The address of a controller. */
 export interface ControllerPlace extends Address {
-  /** node.id; undefined for a bootstrap server that has not said. */
+  /** node.id, or undefined for a bootstrap server whose id is unknown. */
   readonly id: number | undefined;
 }
 
-/** The keys by which a node is told where its controllers are; one of them is enough. */
+/** The configuration keys that locate the controllers. Either one is enough. */
 export interface ControllerSeeds {
   readonly 'controller.quorum.voters': readonly QuorumVoter[] | null;
   readonly 'controller.quorum.bootstrap.servers': readonly Address[] | null;
@@ -42,12 +41,12 @@ export class ControllerDirectory {
     return new ControllerDirectory([...voters, ...servers.map((server) => ({ ...server, id: undefined }))]);
   }
 
-  /** Everybody to ask, those first whom the quorum has named. */
+  /** All addresses to try, starting with those that the quorum reported. */
   get places(): readonly ControllerPlace[] {
     return this.#places;
   }
 
-  /** The voters as the quorum has named them last; until it has, those of the configuration. */
+  /** The voters that the quorum last reported, initially the configured ones. */
   get voters(): readonly QuorumVoter[] {
     return this.#voters;
   }
@@ -56,30 +55,30 @@ export class ControllerDirectory {
     return id === undefined ? undefined : this.#places.find((place) => place.id === id);
   }
 
-  /** In turn, beginning anywhere. */
+  /** Selects an address round-robin. `turn` can start at any number. */
   at(turn: number): ControllerPlace {
     const place = this.#places[turn % this.#places.length];
     assert(place !== undefined, 'a node knows at least one controller');
     return place;
   }
 
-  /** The quorum has said who votes. A controller that does not know yet says nothing: that is no news. */
+  /** Records the voters that the quorum reported. An empty list means that the controller does not know them yet. */
   learn(voters: readonly QuorumVoter[]): void {
     const reachable = voters.filter(({ host, port }) => host !== '' && port > 0);
     if (reachable.length === 0) return;
     this.#voters = reachable.map(({ id, host, port }) => ({ id, host, port }));
     const ids = new Set(reachable.map(({ id }) => id));
-    // CD2: a voter that has moved is not looked for where the configuration says it was.
+    // CD2: a voter that has moved is no longer associated with its configured address.
     this.#places = distinct([...this.#voters, ...this.#seeds.map((seed) => anonymous(seed, ids))]);
   }
 }
 
-/** A seed whose id the quorum uses for another place is an address to ask like any other. */
+/** Strips a seed's id if the quorum reports an address for that id. The seed remains an address to try. */
 function anonymous(seed: ControllerPlace, ids: ReadonlySet<number>): ControllerPlace {
   return seed.id !== undefined && ids.has(seed.id) ? { ...seed, id: undefined } : seed;
 }
 
-/** The first of each address. */
+/** Removes duplicate addresses, keeping the first. */
 function distinct(places: readonly ControllerPlace[]): readonly ControllerPlace[] {
   const byAddress = new Map<string, ControllerPlace>();
   for (const place of places) {

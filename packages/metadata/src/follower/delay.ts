@@ -1,4 +1,4 @@
-/** Waiting that ends when its owner no longer needs it. */
+/** A cancellable delay. */
 import type { Timers } from '@barnabas/common';
 
 /** Resolves after `delayMs`, or at once when the signal is aborted. */

@@ -1,14 +1,14 @@
 /**
- * Follows the committed metadata log from any controller and keeps the newest image: replays records
- * into deltas, tells publishers in order, and resumes at its own offset when a stream ends, at the
- * same controller or another.
+ * Follows the committed metadata log from any controller and maintains the latest image. It replays records into deltas
+ * and notifies publishers in order. When a stream ends, it resumes from its own offset on the same or another
+ * controller.
  * Protocol: docs/protocols/metadata.md, section 3.
  *
  * Invariants:
- *   MF1  the image's offset never falls: what a controller repeats is skipped, a gap is a fault
- *   MF2  publishers see every change once, in order, and never a snapshot that is half loaded
- *   MF3  after a fault (`failed`) or stop() publishers are told nothing any more
- *   MF4  a controller that has known no leader for LEADERLESS_MS is left for another
+ *   MF1  the image's offset never decreases: repeated records are skipped, and a gap is a fault
+ *   MF2  publishers see every change once and in order, and never a partly loaded snapshot
+ *   MF3  publishers are not notified after a fault (`failed`) or stop()
+ *   MF4  the follower switches away from a controller that has known no leader for LEADERLESS_MS
  */
 import { Backoff, InvariantError, assert, deferred } from '@barnabas/common';
 import type { Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
@@ -26,11 +26,11 @@ import type { ControllerDirectory, ControllerPlace } from './controller-director
 
 export interface MetadataFollowerOptions {
   readonly connector: Connector;
-  /** Learns from the stream who votes. */
+  /** Updated with the voters that the stream reports. */
   readonly controllers: ControllerDirectory;
   /** node.id, or -1 for a node without one. */
   readonly nodeId: number;
-  /** The cluster that this node's disk belongs to; empty or absent if it does not know yet. */
+  /** The cluster that this node's disk belongs to. Empty or absent if it is not yet known. */
   readonly clusterId?: string;
   readonly timers: Timers;
   readonly random: Random;
@@ -45,8 +45,8 @@ interface Waiter {
 
 const BACKOFF = { minMs: 20, maxMs: 1_000 };
 /**
- * MF4: a controller that was taken out of the quorum, or is cut off from it, serves its stream as before,
- * and nothing new comes through it, while the rest of the cluster goes on. Elections are over sooner.
+ * MF4: a controller that was removed or partitioned from the quorum keeps its stream open, but sends nothing new while
+ * the rest of the cluster continues. Elections take less time than this.
  */
 const LEADERLESS_MS = 3_000;
 
@@ -58,7 +58,7 @@ export class MetadataFollower implements MetadataSource {
   #loading: SnapshotLoader | undefined;
   #next: number;
   #retry: Timer | undefined;
-  /** Runs while the controller that is followed knows no leader. */
+  /** Runs while the followed controller knows no leader. */
   #leaderless: Timer | undefined;
   #started = false;
   #over = false;
@@ -72,7 +72,7 @@ export class MetadataFollower implements MetadataSource {
     this.#clusterId = options.clusterId ?? '';
     this.#next = options.random.below(options.controllers.places.length);
     this.#backoff = new Backoff(BACKOFF, options.random);
-    // `failed` is for callers that await it; a node that never does must not die of an unhandled rejection.
+    // Awaiting `failed` is optional, so it must not cause an unhandled rejection.
     this.#failed.promise.catch(() => {});
     this.#ready.promise.catch(() => {});
   }
@@ -85,7 +85,7 @@ export class MetadataFollower implements MetadataSource {
     return this.#controllerId;
   }
 
-  /** Resolves once there is an image of a cluster and publishers have been told; rejects if that is never to be. */
+  /** Resolves once the first image with a cluster id has been published. Rejects if the follower ends before that. */
   get ready(): Promise<void> {
     return this.#ready.promise;
   }
@@ -95,7 +95,7 @@ export class MetadataFollower implements MetadataSource {
     return this.#failed.promise;
   }
 
-  /** Tells `publisher` of every change, after those added before it. Only before start(). */
+  /** Adds a publisher, which is notified of each change after those added earlier. Call it before start(). */
   addPublisher(publisher: MetadataPublisher): void {
     assert(!this.#started, 'publishers are added before the follower starts', { publisher: publisher.name });
     this.#publishers.push(publisher);
@@ -111,7 +111,7 @@ export class MetadataFollower implements MetadataSource {
     this.#end(new BarnabasError('BROKER_NOT_AVAILABLE', 'the node is stopping'));
   }
 
-  /** Resolves with true when the image satisfies the condition, with false when it has not in time. */
+  /** Resolves with true when the image satisfies the condition, or with false on timeout. */
   waitFor(condition: (image: MetadataImage) => boolean, timeoutMs: number): Promise<boolean> {
     if (condition(this.#image)) return Promise.resolve(true);
     if (this.#over) return Promise.resolve(false);
@@ -172,7 +172,7 @@ export class MetadataFollower implements MetadataSource {
     }
   }
 
-  /** MF4. */
+  /** Enforces MF4. */
   #watchLeader(leaderId: number): void {
     if (leaderId !== -1) {
       this.#leaderless?.cancel();
@@ -199,7 +199,7 @@ export class MetadataFollower implements MetadataSource {
   }
 
   #loadSnapshot(chunk: internal.MetadataSnapshotChunk): void {
-    // MF1: a controller that lags behind another may offer what is old news.
+    // MF1: a lagging controller may send a snapshot that is older than the current image.
     if (chunk.endOffset < this.#image.offset) return;
     this.#loading ??= new SnapshotLoader();
     const image = this.#loading.add(chunk);

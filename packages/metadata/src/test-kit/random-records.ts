@@ -1,4 +1,4 @@
-/** Runs of metadata records that a controller might have written, at random: each fits what came before. */
+/** Generates random but valid sequences of metadata records, as a controller might write them. */
 import type { Random } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
 import { MetadataDelta } from '../delta.js';
@@ -135,7 +135,7 @@ function pick<T>(values: readonly T[], random: Random): T | undefined {
   return values.length === 0 ? undefined : values[random.below(values.length)];
 }
 
-/** Each list of a change is there or not, empty or not. */
+/** Each list of a change is randomly absent, empty or non-empty. */
 function randomLists(random: Random) {
   const list = () => (random.below(2) === 0 ? undefined : { ids: [1, 2].slice(random.below(3)) });
   return {

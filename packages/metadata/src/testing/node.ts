@@ -1,4 +1,4 @@
-/** A process with services at addresses, and time that tests move. */
+/** An in-process network of services, with a clock that tests control. */
 import { SeededRandom, VirtualTime, noMetrics, silentLogger } from '@barnabas/common';
 import { createConnector, LocalNetwork } from '@barnabas/rpc';
 import type { Connector, ServiceRegistration } from '@barnabas/rpc';
@@ -25,12 +25,12 @@ export class TestNetwork {
     this.#local.register(address, services);
   }
 
-  /** Lets everything happen that waits for nothing but its turn. */
+  /** Lets all pending work run without advancing time. */
   async settle(): Promise<void> {
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** Moves time on until the promise is settled. */
+  /** Advances time until the promise settles. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let settled = false;
     const done = () => {

@@ -1,4 +1,4 @@
-/** A source of images that tests make of records; stands for a follower. */
+/** A stand-in for a metadata follower, whose images tests build from records. */
 import { internal } from '@barnabas/protocol';
 import { MetadataDelta } from '../delta.js';
 import { announcedFeatures } from '../features.js';
@@ -21,7 +21,7 @@ export class ScriptedSource implements MetadataSource {
     for (const check of [...this.#waiting]) check();
   }
 
-  /** Never gives up: tests decide what comes. */
+  /** Never times out, because the test controls all changes. */
   waitFor(condition: (image: MetadataImage) => boolean): Promise<boolean> {
     return new Promise((resolve) => {
       const check = () => {
