@@ -1,4 +1,4 @@
-// How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-logins).
+// How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication).
 #pragma once
 #include <cstdlib>
 #include <fstream>

@@ -1,4 +1,4 @@
-# How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-logins).
+# How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication).
 require 'base64'
 require 'grpc'
 

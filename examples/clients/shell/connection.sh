@@ -1,4 +1,4 @@
-# Options of grpcurl: for a plain connection, or for TLS and a login, as variables say (../README.md#tls-and-logins).
+# Options of grpcurl: for a plain connection, or for TLS and a login, as variables say (../README.md#tls-and-authentication).
 connection=(-plaintext)
 if [[ ${BARNABAS_CA:-} ]]; then
   connection=(-cacert "$BARNABAS_CA")

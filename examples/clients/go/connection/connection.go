@@ -1,4 +1,4 @@
-// Package connection opens connections: plain ones, or with TLS and a login, as variables say (../../README.md#tls-and-logins).
+// Package connection opens connections: plain ones, or with TLS and a login, as variables say (../../README.md#tls-and-authentication).
 package connection
 
 import (

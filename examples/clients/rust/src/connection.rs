@@ -1,4 +1,4 @@
-//! How this program connects: plainly, or with TLS and a login, as variables say (../../README.md#tls-and-logins).
+//! How this program connects: plainly, or with TLS and a login, as variables say (../../README.md#tls-and-authentication).
 
 use std::{env, error::Error, fs::read};
 
