@@ -3,7 +3,7 @@ import java.io.*;
 import java.util.Base64;
 import java.util.concurrent.Executor;
 
-/** How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-logins). */
+/** How these programs connect: plainly, or with TLS and a login, as variables say (../README.md#tls-and-authentication). */
 class Connection {
   static ManagedChannelBuilder<?> to(String address) throws IOException {
     return Grpc.newChannelBuilder(address, credentials());
