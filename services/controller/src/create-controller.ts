@@ -1,10 +1,9 @@
 /**
- * The controller as a role: opens its metadata log, joins the quorum, serves. Owns the order of start
- * and stop; decides nothing.
+ * The controller role: opens the metadata log, joins the quorum and serves requests. This file orders startup and
+ * shutdown and makes no metadata decisions.
  *
- * The only voter serves once it is active and its cluster has its id. One of several serves as soon as
- * it takes part, since the others may need its vote to become active at all; one without a vote once a
- * leader has found it.
+ * A sole voter starts serving once it is active and the cluster has an id. One of several voters serves as soon as it
+ * joins, because the others may need its vote to elect a leader. An observer serves once a leader has contacted it.
  */
 import { deferred } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
@@ -27,19 +26,19 @@ import { ControllerRuntime } from './runtime/controller-runtime.js';
 export interface ControllerOptions {
   readonly config: ControllerConfig;
   readonly environment: Environment;
-  /** To reach the other controllers. */
+  /** Connects to the other controllers. */
   readonly connector: Connector;
   /** Opens the metadata log in metadata.log.dir. */
   readonly store: StoreFactory;
-  /** Users that a new cluster begins with, if this controller is the first to lead it. */
+  /** The initial users of a new cluster, created if this controller is its first leader. */
   readonly firstUsers?: readonly FirstUser[] | undefined;
-  /** Who looks on from inside, for a simulator that checks a role while it runs; changes nothing. */
+  /** A read-only hook that lets the simulator inspect the running role. */
   readonly observer?: (runtime: ControllerRuntime) => void;
 }
 
-/** How often followers hear of a new leader or other voters, where no change of metadata tells them. */
+/** Interval for notifying followers of leader and voter changes that no metadata change has carried to them. */
 const ANNOUNCEMENT_MS = 500;
-/** How often a controller that joins looks whether it has. */
+/** Interval at which a joining controller checks whether it has joined. */
 const JOIN_POLL_MS = 20;
 
 export function createController(options: ControllerOptions): Role {
@@ -63,7 +62,7 @@ class ControllerRole implements Role {
   #announcement: Timer | undefined;
 
   constructor(private readonly options: ControllerOptions) {
-    // A program that does not await these must not end by an unhandled rejection.
+    // Avoid unhandled rejections if the caller does not await these promises.
     this.#fault.promise.catch(() => {});
     this.#stopped.promise.catch(() => {});
     const { config, environment } = options;
@@ -74,7 +73,7 @@ class ControllerRole implements Role {
       onFault: (fault) => this.#fault.reject(fault),
     });
     options.observer?.(this.#runtime);
-    // A controller that is alone needs it too, for those that are to join it.
+    // A sole controller needs the transport too, so that others can join it.
     this.#quorum = createGrpcTransport({ connector: options.connector, ...environment });
     const admin = adminService(this.#runtime, options.connector);
     this.services = [controllerService(this.#runtime), admin, this.#quorum.service];
@@ -120,7 +119,7 @@ class ControllerRole implements Role {
     else if (!isVoter(raft)) await this.#followed(raft);
   }
 
-  /** Resolves when a leader is known: it lists this controller from then on, so that it can be made a voter. */
+  /** Resolves once a leader is known. The leader then lists this controller, so it can be added as a voter. */
   async #followed(raft: RaftNode): Promise<void> {
     const { timers } = this.options.environment;
     while (this.#stopping === undefined && raft.status.leaderId === undefined) {
@@ -135,7 +134,7 @@ class ControllerRole implements Role {
     await this.#closeStore();
   }
 
-  /** Also what a start does that finds itself stopped: whatever has been opened by then is closed. */
+  /** Closes everything opened so far. Also called by a startup that was interrupted by stop(). */
   async #closeStore(): Promise<void> {
     await this.#raft?.stop();
     await this.#store?.close();
@@ -149,7 +148,10 @@ class ControllerRole implements Role {
   }
 }
 
-/** A log that may be short is not opened: a controller that has forgotten what it promised must not vote. */
+/**
+ * Rejects a log that may have lost entries: a controller that has forgotten its votes or acknowledgements must not
+ * vote.
+ */
 async function openMetadataLog(store: StoreFactory, directory: string): Promise<KeyValueStore> {
   try {
     return await store.open(directory);

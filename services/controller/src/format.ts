@@ -1,6 +1,6 @@
 /**
- * Formats a controller's metadata log before its first start (`barnabas storage format`), so that who
- * votes first is said once, by a person, and a disk that is lost is never mistaken for a new cluster's.
+ * Formats a controller's metadata log before its first start (`barnabas storage format`). The operator chooses the
+ * initial voters once, so a replaced disk is never mistaken for a new cluster.
  */
 import type { Random } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -14,21 +14,21 @@ export interface FormatControllerOptions {
   readonly directory: string;
   readonly clusterId: string;
   readonly nodeId: number;
-  /** The first voters of a new cluster, this controller among them; empty for one that joins. */
+  /** The initial voters of a new cluster, including this controller. Empty when joining an existing cluster. */
   readonly initialVoters: readonly Voter[];
   readonly random: Random;
-  /** Called before a log that is not formatted yet is: what a new controller needs besides must be there by then. */
+  /** Called just before an unformatted log is formatted, to set up anything else that a new controller needs. */
   readonly beforeFormat?: () => void;
 }
 
 export interface FormattedController extends Identity {
-  /** It had been formatted before, for the same node of the same cluster, and is as it was. */
+  /** True if the log was already formatted for the same node and cluster, and was left unchanged. */
   readonly isOld: boolean;
 }
 
 /**
- * Rejects with INCONSISTENT_CLUSTER_ID or INVALID_CONFIG for a log of another cluster or node, with
- * KAFKA_STORAGE_ERROR for a directory that holds something else.
+ * Rejects with INCONSISTENT_CLUSTER_ID or INVALID_CONFIG if the log belongs to another cluster or node, and with
+ * KAFKA_STORAGE_ERROR if the directory contains something else.
  */
 export async function formatController(options: FormatControllerOptions): Promise<FormattedController> {
   const { clusterId, nodeId, initialVoters, random } = options;
@@ -58,11 +58,11 @@ export async function formatController(options: FormatControllerOptions): Promis
 }
 
 /**
- * Makes the damaged metadata log of an only controller one that starts again, without what is lost. Rejects with
- * INVALID_REQUEST where others vote too: they have it.
+ * Makes the damaged metadata log of a sole controller usable again by accepting the data loss. Rejects with
+ * INVALID_REQUEST if there are other voters, since they still have the data.
  */
 export async function acceptControllerLoss(store: StoreFactory, directory: string): Promise<AcceptedLoss> {
-  // Whether it is the only one is found out first, from a picture: what is refused is left as it was.
+  // Check on a read-only copy first, so that a rejected request leaves the log untouched.
   const picture = await store.openReadOnly(directory);
   try {
     await acceptLoss(picture);
@@ -78,7 +78,7 @@ export async function acceptControllerLoss(store: StoreFactory, directory: strin
   }
 }
 
-/** Whose metadata log it is; undefined if there is none, or it is not formatted. */
+/** Returns the identity stored in the metadata log, or undefined if the log is missing or unformatted. */
 export async function controllerIdentity(store: StoreFactory, directory: string): Promise<Identity | undefined> {
   const opened = await store.openReadOnly(directory);
   try {

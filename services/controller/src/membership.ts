@@ -1,7 +1,6 @@
 /**
- * What a controller is to the quorum when it starts: one of the first voters of a new cluster, one that
- * joins without a vote, or what its disk says that it is. Decides nothing about a disk that has been
- * formatted: who votes is in its log.
+ * Determines a controller's quorum membership at startup: an initial voter of a new cluster, or an observer that joins
+ * one. If the disk is already formatted, the voters in its log apply instead.
  */
 import { formatAddress } from '@barnabas/common/config';
 import { randomUuid } from '@barnabas/metadata';
@@ -13,7 +12,7 @@ import type { BoundAddress } from '@barnabas/rpc';
 import type { ControllerConfig } from './config.js';
 
 export interface MembershipFacts {
-  /** What the disk says; undefined if it is new. */
+  /** The identity stored on disk, or undefined if the disk is new. */
   readonly identity: Pick<Identity, 'clusterId'> | undefined;
   readonly bound: BoundAddress;
   readonly random: Random;
@@ -22,7 +21,7 @@ export interface MembershipFacts {
 type Membership = Pick<RaftOptions, 'clusterId' | 'endpoint'> &
   Required<Pick<RaftOptions, 'initialVoters' | 'bootstrapServers'>>;
 
-/** Throws INVALID_CONFIG for a new disk of a controller that is to join a cluster whose id it is not told. */
+/** Throws INVALID_CONFIG if a controller with a new disk must join a cluster but has not been given the cluster id. */
 export function membershipOf(config: ControllerConfig, { identity, bound, random }: MembershipFacts): Membership {
   const voters = votersOf(config);
   const servers = config['controller.quorum.bootstrap.servers']?.map(formatAddress);
@@ -49,7 +48,7 @@ function votersOf(config: ControllerConfig): readonly Voter[] | undefined {
   return config['controller.quorum.voters']?.map((voter) => ({ id: voter.id, endpoint: formatAddress(voter) }));
 }
 
-/** Where the others reach it. */
+/** Returns the address at which other controllers reach this one. */
 function endpointOf(config: ControllerConfig, voters: readonly Voter[] | undefined, bound: BoundAddress): string {
   const advertised = config['controller.advertised.listeners']?.[0];
   if (advertised !== undefined) return formatAddress(advertised);
@@ -65,8 +64,8 @@ function endpointOf(config: ControllerConfig, voters: readonly Voter[] | undefin
 }
 
 /**
- * No other founder has to know the directory id of an only founder, so that it is random: once the disk is
- * lost and formatted again it is another voter, and cannot be taken for one that remembers its promises.
+ * Gives a sole initial voter a random directory id, since no other voter needs to know it. If the disk is lost and
+ * reformatted, the controller is then a different voter and cannot be mistaken for one that still has its Raft state.
  */
 function named(founders: readonly Voter[], random: Random): readonly Voter[] {
   return founders.length === 1

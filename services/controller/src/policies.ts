@@ -1,9 +1,9 @@
 /**
- * What an operator's own modules say of topics and configurations that clients ask for (KIP-108, KIP-133):
- * create.topic.policy.class.name and alter.config.policy.class.name name one each, which exports `validate`. It gets
- * the request and throws the reason to refuse it, which the client is told with POLICY_VIOLATION.
+ * Custom topic and configuration policies (KIP-108, KIP-133). create.topic.policy.class.name and
+ * alter.config.policy.class.name each name a module that exports `validate`. The function receives the request and
+ * throws to reject it. The client gets the reason in a POLICY_VIOLATION error.
  *
- * It runs within a decision: it answers at once, and the same for the same request.
+ * `validate` runs inside a decision, so it must be synchronous and deterministic.
  */
 import { exportOfModule } from '@barnabas/common/node';
 import type { LoadModule } from '@barnabas/common/node';
@@ -17,7 +17,7 @@ type Validate = (request: unknown) => unknown;
 export class OwnPolicies implements Policies {
   readonly #validators = new Map<Key, Validate>();
 
-  /** Before the controller decides anything. Rejects with INVALID_CONFIG. */
+  /** Must be called before the controller makes any decision. Rejects with INVALID_CONFIG. */
   async load(config: Pick<ControllerConfig, Key>, load?: LoadModule): Promise<void> {
     for (const key of ['create.topic.policy.class.name', 'alter.config.policy.class.name'] as const) {
       const file = config[key];

@@ -1,4 +1,7 @@
-/** The first records of a cluster: who it is, and which record types its log may hold. */
+/**
+ * Writes the first records of a cluster: its id, and the feature levels that determine which record types the log may
+ * hold.
+ */
 import {
   METADATA_VERSION,
   STORAGE_VERSION,
@@ -16,16 +19,16 @@ import type { Decision } from './decision.js';
 
 const { ConfigRecordResourceType } = internal;
 
-/** A user that is there before anyone can log in to add one (KIP-900). */
+/** A user created at bootstrap, before any client can authenticate to add one (KIP-900). */
 export interface FirstUser {
   readonly name: string;
   /** SCRAM-SHA-512, for example. */
   readonly mechanism: string;
-  /** As `barnabas users` writes it: no password. */
+  /** The credential in the format that `barnabas users` writes. It does not contain the password. */
   readonly credential: string;
 }
 
-/** Decides nothing for a cluster that has its id already. */
+/** Does nothing if the cluster already has an id. */
 export function bootstrapCluster(
   image: MetadataImage,
   clusterId: string,
@@ -36,7 +39,7 @@ export function bootstrapCluster(
   plan.add([
     { record: { $case: 'clusterId', clusterId: { clusterId } } },
     level(METADATA_VERSION, SUPPORTED_METADATA_VERSION),
-    // A cluster of before has it switched on once every node knows it.
+    // On an existing cluster, this feature is enabled once every node supports it.
     level(TRANSACTION_VERSION, SUPPORTED_TRANSACTION_VERSION),
     level(STORAGE_VERSION, SUPPORTED_STORAGE_VERSION),
     level(STREAMS_VERSION, SUPPORTED_STREAMS_VERSION),

@@ -1,4 +1,4 @@
-/** What a broker must say about itself to be registered. */
+/** Validates broker registration requests. */
 import { featuresFrom, isUuid, supportsLevel } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
@@ -18,7 +18,7 @@ export function checkRegistration(image: MetadataImage, request: internal.Regist
   checkFeatures(image, request);
 }
 
-/** A broker that does not know what the metadata log may hold would stop at the first such record. */
+/** Rejects a broker that lacks an enabled feature level: it would stop at the first record that uses the feature. */
 function checkFeatures(image: MetadataImage, request: internal.RegisterBrokerRequest): void {
   const supported = featuresFrom(request.features);
   for (const [name, level] of image.features) {

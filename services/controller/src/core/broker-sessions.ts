@@ -1,24 +1,22 @@
 /**
- * Which brokers have been heard from lately. Not replicated: a new leader knows nothing and gives
- * every broker a whole session to make itself heard. Time comes from outside, in monotonic
- * milliseconds.
+ * Tracks broker liveness from heartbeats. Sessions are not replicated: a new active controller starts empty and gives
+ * every broker a full session timeout to send a heartbeat. Callers pass the time, in monotonic milliseconds.
  *
  * Invariants:
- *   BS1  an unfenced broker is never due for fencing before a whole session timeout has passed since it
- *        was last heard from, or since this controller became active, in which this controller listened, unless its
- *        process is known to be gone
- *   BS2  `isAlive` is true only for a registration that this leader itself has heard from
+ *   BS1  an unfenced broker is not due for fencing until this controller has listened for a full session timeout since
+ *        the broker's last heartbeat, or since becoming active, unless the broker's process is known to be gone
+ *   BS2  `isAlive` is true only for a registration that has contacted this active controller
  */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 
 interface Session {
   readonly epoch: number;
-  /** When it is to be fenced, unless it is heard from before. */
+  /** When the broker will be fenced unless a heartbeat arrives first. */
   deadlineMs: number;
   heard: boolean;
-  /** Metadata that the broker is known to have applied, exclusive. */
+  /** The metadata offset that the broker is known to have applied, exclusive. */
   metadataOffset: number;
-  /** In controlled shutdown: the offset that the others must have applied before it may go. */
+  /** During controlled shutdown, the offset that the other brokers must apply before this one may stop. */
   shutdownOffset: number | undefined;
 }
 
@@ -27,7 +25,7 @@ export class BrokerSessions {
 
   constructor(private readonly timeoutMs: number) {}
 
-  /** This controller becomes active: forgets everything and gives each unfenced broker a session. */
+  /** Called when this controller becomes active. Discards all sessions and starts one for each unfenced broker. */
   activate(image: MetadataImage, nowMs: number): void {
     this.#sessions.clear();
     for (const broker of image.brokers.values()) {
@@ -35,7 +33,7 @@ export class BrokerSessions {
     }
   }
 
-  /** A registered broker has been heard from. */
+  /** Records contact from a registered broker and extends its session. */
   heard(broker: Pick<BrokerImage, 'id' | 'epoch'>, metadataOffset: number, nowMs: number): void {
     const session = this.#sessions.get(broker.id);
     const current = session?.epoch === broker.epoch ? session : this.#newSession(broker.epoch, nowMs);
@@ -45,7 +43,7 @@ export class BrokerSessions {
     this.#sessions.set(broker.id, current);
   }
 
-  /** The broker's process is gone: its session expires now. */
+  /** Expires the session immediately, because the broker's process is gone. */
   end(broker: Pick<BrokerImage, 'id' | 'epoch'>, nowMs: number): void {
     const session = this.#sessions.get(broker.id);
     if (session?.epoch === broker.epoch) session.deadlineMs = nowMs;
@@ -56,14 +54,14 @@ export class BrokerSessions {
     return session !== undefined && session.epoch === broker.epoch && session.heard && session.deadlineMs > nowMs;
   }
 
-  /** Unfenced brokers that have been silent for too long. */
+  /** Returns the unfenced brokers whose sessions have expired. */
   expired(image: MetadataImage, nowMs: number): readonly BrokerImage[] {
     return [...image.brokers.values()].filter(
       (broker) => !broker.fenced && this.#sessionOf(broker, nowMs).deadlineMs <= nowMs,
     );
   }
 
-  /** When the next unfenced broker is due, if none is heard from; undefined if there is none. */
+  /** Returns the earliest session deadline of any unfenced broker, or undefined if there is no such broker. */
   nextDeadline(image: MetadataImage, nowMs: number): number | undefined {
     let next: number | undefined;
     for (const broker of image.brokers.values()) {
@@ -75,8 +73,8 @@ export class BrokerSessions {
   }
 
   /**
-   * This controller was not listening for a while (its process stood still): silence in that time was
-   * its own. No session ends before another half session has passed.
+   * Extends every session to at least half a timeout from now. Called after the controller's own process stalled, when
+   * missed heartbeats are not the brokers' fault.
    */
   forgive(nowMs: number): void {
     for (const session of this.#sessions.values()) {
@@ -84,12 +82,12 @@ export class BrokerSessions {
     }
   }
 
-  /** The broker is in controlled shutdown since some offset before this one. The first one counts. */
+  /** Records that the broker entered controlled shutdown before this offset. Only the first call has an effect. */
   shutsDownAt(broker: Pick<BrokerImage, 'id' | 'epoch'>, offset: number, nowMs: number): void {
     this.#sessionOf(broker, nowMs).shutdownOffset ??= offset;
   }
 
-  /** Whether all other unfenced brokers have applied the offset from which they lead in its place. */
+  /** Whether all other unfenced brokers have applied the offset at which they take over its leaderships. */
   othersTookOver(image: MetadataImage, leaving: BrokerImage, nowMs: number): boolean {
     const { shutdownOffset } = this.#sessionOf(leaving, nowMs);
     if (shutdownOffset === undefined) return false;

@@ -1,17 +1,17 @@
-/** What the brokers of an image can do, for elections and placement. */
+/** Broker states in a metadata image, as used by leader election and replica placement. */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 
-/** Neither fenced nor in controlled shutdown: may lead, and may join an ISR. */
+/** Whether the broker is serving (neither fenced nor in controlled shutdown), so it may lead and join an ISR. */
 export function serves(broker: BrokerImage | undefined): boolean {
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
 }
 
-/** Heard from, also while it is on its way out: it may stay what it is, but becomes nothing new. */
+/** Whether the broker is unfenced. One in controlled shutdown may keep its current roles but gets no new ones. */
 export function isUp(broker: BrokerImage | undefined): boolean {
   return broker !== undefined && !broker.fenced;
 }
 
-/** The same for many questions about one image. */
+/** The same predicates, precomputed for repeated lookups in one image. */
 export interface Standings {
   serves(broker: number): boolean;
   isUp(broker: number): boolean;

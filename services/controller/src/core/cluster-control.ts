@@ -1,16 +1,16 @@
 /**
- * Brokers: registration, heartbeats, fencing, controlled shutdown. Decides; changes nothing but the
- * sessions, which are not replicated and are told of contacts by `heard` (broker-sessions.ts).
+ * Broker lifecycle: registration, heartbeats, fencing and controlled shutdown. Methods return decisions and modify only
+ * the sessions, which are not replicated and learn of contacts through `heard` (broker-sessions.ts).
  * Protocol: docs/protocols/metadata.md, section 2.
  *
- * States of a broker, and every legal transition:
- *   absent     → fenced      it registers
- *   any        → fenced      it registers again with a new incarnation: new broker epoch
- *   fenced     → unfenced    heartbeat: has applied its own registration, and wants to serve
- *   unfenced   → fenced      heartbeat: does not want to serve; or silent for broker.session.timeout.ms
- *   unfenced   → leaving     heartbeat: wants to stop; its leaderships move in the same batch
- *   leaving    → fenced      heartbeat, once the others have applied that batch; or silent for too long
- * An unfenced broker whose disk is full gives leaderships away with each heartbeat, where others have room.
+ * Broker states and all legal transitions:
+ *   absent     → fenced      the broker registers
+ *   any        → fenced      it registers with a new incarnation and gets a new broker epoch
+ *   fenced     → unfenced    heartbeat: it has applied its own registration and is ready to serve
+ *   unfenced   → fenced      heartbeat: it asks to be fenced; or no heartbeat for broker.session.timeout.ms
+ *   unfenced   → leaving     heartbeat: it asks to shut down; its leaderships move in the same batch
+ *   leaving    → fenced      heartbeat, once the other brokers have applied that batch; or its session expires
+ * On each heartbeat, an unfenced broker with a full disk hands its leaderships to replicas that have free space.
  *
  * Errors: INVALID_REGISTRATION, INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
  * DUPLICATE_BROKER_REGISTRATION, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH.
@@ -47,12 +47,12 @@ export class ClusterControl {
   ): Decision<internal.RegisterBrokerResponse> {
     checkRegistration(image, request);
     const existing = image.brokers.get(request.brokerId);
-    // Another directory starts its own count.
+    // Disk generations are counted per log directory.
     const isSameDisk = existing !== undefined && existing.logDirectoryId === request.logDirectoryId;
     const diskGeneration = isSameDisk ? this.#generations.of(existing) : undefined;
     const known = { clusterId: image.clusterId, ...(diskGeneration === undefined ? {} : { diskGeneration }) };
     if (existing !== undefined) {
-      // The answer to an earlier attempt was lost.
+      // A retry: the response to an earlier attempt was lost.
       if (isSameDisk && isSame(existing, request)) return answer({ brokerEpoch: existing.epoch, ...known });
       this.#refuseDuplicate(existing, request, nowMs);
     }
@@ -69,7 +69,7 @@ export class ClusterControl {
     return plan.decide({ brokerEpoch, ...known, isMetadataOlder: true });
   }
 
-  /** Says whether a registration exists; `heartbeat` and others begin with it. */
+  /** Returns the broker's registration, or throws if it is missing or the epoch is stale. */
   registered(image: MetadataImage, brokerId: number, brokerEpoch: number): BrokerImage {
     const broker = image.brokers.get(brokerId);
     if (broker === undefined) {
@@ -94,7 +94,7 @@ export class ClusterControl {
     const caughtUp = request.metadataOffset > broker.epoch;
     this.#generations.heard(broker, request.diskGeneration);
     if (request.diskGeneration !== undefined && request.metadataOffset > image.offset) {
-      // A deposed controller may be behind a broker too, but cannot commit this record.
+      // A deposed controller may also lag behind a broker, but it cannot commit this record.
       const response = { caughtUp, fenced: broker.fenced, shouldShutDown: false, isMetadataOlder: true };
       return this.#recordGeneration(image, broker, response);
     }
@@ -115,7 +115,7 @@ export class ClusterControl {
     return this.full.isAnyOf(broker.id) ? this.#handOver(image, broker, response) : answer(response);
   }
 
-  /** Fences the brokers that have been silent for too long, each with all its partitions. */
+  /** Fences the brokers whose sessions have expired and updates all their partitions. */
   expireSessions(image: MetadataImage, nowMs: number): Decision<readonly number[]> {
     const plan = new Plan(image);
     const expired = this.sessions.expired(image, nowMs);
@@ -124,8 +124,8 @@ export class ClusterControl {
   }
 
   /**
-   * What a new leader puts right first: its predecessor may have fenced a broker and died before it
-   * had moved all of its leaderships.
+   * Runs first on a new active controller. Its predecessor may have fenced a broker and crashed before moving all of
+   * that broker's leaderships.
    */
   repair(image: MetadataImage): Decision<void> {
     const plan = new Plan(image);
@@ -134,8 +134,8 @@ export class ClusterControl {
   }
 
   #refuseDuplicate(existing: BrokerImage, request: internal.RegisterBrokerRequest, nowMs: number): void {
-    // Two processes cannot be bound to one address: an incarnation that comes from the same endpoints
-    // proves that the earlier one is dead, and need not wait until its session is over.
+    // Two processes cannot bind the same address. A new incarnation with the same endpoints therefore proves that the
+    // previous one is dead, and need not wait for its session to expire.
     const isElsewhere = !sameEndpoints(existing.endpoints, request.endpoints);
     if (isElsewhere && !existing.inControlledShutdown && this.sessions.isAlive(existing, nowMs)) {
       const where = existing.machine === undefined ? '' : ` on machine ${existing.machine}`;
@@ -157,7 +157,7 @@ export class ClusterControl {
     return plan.decide({ caughtUp: true, fenced: false, shouldShutDown: false });
   }
 
-  /** Looks each time: a replica elsewhere may have got in sync, or room, since the last heartbeat. */
+  /** Runs on every heartbeat, since another replica may have caught up or freed space in the meantime. */
   #handOver(
     image: MetadataImage,
     { id }: BrokerImage,
@@ -181,7 +181,7 @@ export class ClusterControl {
     plan.add([this.#change(broker, { inControlledShutdown: true })]);
     this.#moveAwayFrom(plan, broker.id);
     const isLast = [...plan.image.brokers.values()].every(({ id, fenced }) => fenced || id === broker.id);
-    // Without another broker to take over, there is nothing to wait for.
+    // If no other broker can take over, there is nothing to wait for.
     if (isLast) this.#fence(plan, present(plan.image.brokers.get(broker.id), 'the leaving broker'));
     return plan.decide({ caughtUp, fenced: isLast, shouldShutDown: isLast });
   }
@@ -201,15 +201,15 @@ export class ClusterControl {
   }
 
   /**
-   * A new incarnation: the earlier one may still have led. If it did not stop in good order, it may have
-   * lost what it had not synced; with another log directory it has lost everything.
+   * Updates partitions for a new incarnation, since the previous one may still be their leader. After an unclean
+   * shutdown the broker may have lost unsynced writes. With a different log directory it has lost everything.
    */
   #restarted(plan: Plan, earlier: BrokerImage, request: internal.RegisterBrokerRequest): void {
     const { id } = earlier;
     const { previousBrokerEpoch, logDirectoryId = earlier.logDirectoryId } = request;
-    // Registrations of earlier versions have no directory id: take the disk for the same one.
+    // Registrations from earlier versions have no directory id. Assume that the disk is the same.
     const hasLostDisk = logDirectoryId !== (earlier.logDirectoryId ?? logDirectoryId);
-    // A running broker changes the id when its directory turns out to be an older copy, which has lost only its end.
+    // A running broker changes the id if it finds that its directory is an older copy. Only the tail is lost then.
     const fromOffset = request.incarnationId === earlier.incarnationId ? undefined : 0;
     const lost = hasLostDisk ? { lost: { brokerId: id, fromOffset, toOffset: undefined } } : {};
     const asRegistered = configuredAsRegistered(earlier);
@@ -229,8 +229,8 @@ export class ClusterControl {
   }
 
   /**
-   * All first, and then the elections: one after another, a partition would be given to a broker that is
-   * the next to be fenced, uncleanly even, though its last in-sync replica is to come back.
+   * Fences all the brokers before running any election. Otherwise a partition could move, even uncleanly, to the next
+   * broker to be fenced, although its last in-sync replica will come back.
    */
   #fence(plan: Plan, ...brokers: readonly BrokerImage[]): void {
     for (const broker of brokers) plan.add([this.#change(broker, { fenced: true })]);

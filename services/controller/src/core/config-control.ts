@@ -1,10 +1,10 @@
 /**
- * Dynamic configuration of topics and brokers. The changes to one resource stand or fall together;
- * resources stand or fall alone.
+ * Dynamic configuration of topics and brokers. The changes to one resource are atomic. Each resource succeeds or fails
+ * independently.
  *
- * Errors, each for its resource: INVALID_REQUEST (a resource or a key twice, an unknown kind),
- * UNKNOWN_TOPIC_OR_PARTITION, BROKER_ID_NOT_REGISTERED, INVALID_CONFIG (an unknown key, with the
- * nearest known one; a value that is not allowed; APPEND and SUBTRACT on what is no list), POLICY_VIOLATION.
+ * Errors per resource: INVALID_REQUEST (duplicate resource or key, unknown type), UNKNOWN_TOPIC_OR_PARTITION,
+ * BROKER_ID_NOT_REGISTERED, INVALID_CONFIG (unknown key, reported with the closest known one; invalid value; APPEND or
+ * SUBTRACT on a key that is not a list), POLICY_VIOLATION.
  */
 import {
   CLIENT_METRICS_METADATA_VERSION,
@@ -64,7 +64,7 @@ export function alterConfigs(
         checkGroupConfig(after);
       }
       if (changed.type === 'tenant') checkTenant(before, changed.name, after);
-      // As in Kafka: what callers may do has its own rules.
+      // As in Kafka, the policy covers only topics and brokers. Caller permissions have their own rules.
       if (changed.type === 'topic' || changed.type === 'broker') {
         policies?.alterConfig({ resource: changed, configs: changesOf(records) });
       }
@@ -84,7 +84,7 @@ function changesOf(records: readonly internal.MetadataRecord[]): Record<string, 
   return Object.fromEntries(changes);
 }
 
-/** Records that give a topic that is being created its configuration. */
+/** Returns the configuration records for a new topic. */
 export function initialTopicConfig(
   topic: string,
   configs: Readonly<Record<string, string>>,
@@ -94,7 +94,7 @@ export function initialTopicConfig(
   return checked.map(([key, value]) => configRecord({ type: 'topic', name: topic }, key, value));
 }
 
-/** Compaction rewrites segments, and those of the remote store never change. */
+/** Compaction rewrites segments, but segments in tiered storage are immutable. */
 function checkTiering(entries: ReadonlyMap<string, string>): void {
   if (entries.get('remote.storage.enable') !== 'true' || entries.get('cleanup.policy')?.includes('compact') !== true)
     return;
@@ -180,7 +180,7 @@ function checkVersion(image: MetadataImage, needed: number, what: string): void 
   );
 }
 
-/** A colon ends the name where a password follows it. */
+/** Colons are excluded because a colon separates the name from the password. */
 function isUserName(name: string): boolean {
   return /^[^\s:,=\p{Cc}][^:,=\p{Cc}]{0,254}$/u.test(name);
 }
@@ -207,7 +207,7 @@ function recordsFor(
   return records;
 }
 
-/** Undefined: back to the default. */
+/** Returns the value after the operation, or undefined to revert to the default. */
 function valueAfter(
   kind: ConfigResource['type'],
   op: v1.AlterConfigOp,
@@ -218,7 +218,7 @@ function valueAfter(
     case v1.AlterConfigOpType.SET:
       return checkedValue(kind, op.key, op.value);
     case v1.AlterConfigOpType.DELETE:
-      // Also for keys that this version does not know any more: what is set can be taken away.
+      // A key that is set can always be deleted, even if this version no longer knows it.
       if (current === undefined) describeConfigKey(kind, op.key);
       return undefined;
     case v1.AlterConfigOpType.APPEND: {
@@ -236,7 +236,7 @@ function valueAfter(
   }
 }
 
-/** The value as it is stored; throws INVALID_CONFIG. */
+/** Returns the value in its stored form. Throws INVALID_CONFIG. */
 function checkedValue(kind: ConfigResource['type'], key: string, value: string): string {
   if (value.length > MAX_CONFIG_VALUE_LENGTH) {
     throw new BarnabasError(

@@ -1,14 +1,14 @@
 /**
- * What a change of configuration means for partitions at once, in the same decision.
+ * Applies the effects of a configuration change to partitions, in the same decision.
  *
- * min.insync.replicas lowered: no replica stays eligible to lead (KIP-966) where the ISR is large enough by
- * the new value. First the ELR is emptied, then the value changes:
- *   1. ISR {B1}, ELR {B2}, min.insync.replicas 2: the watermark stands still, B2 has everything.
- *   2. The value becomes 1; B1 sees it and moves the watermark without B2.
- *   3. B1 dies. If B2 were still eligible it would lead without what B1 has acknowledged.
- * A controller that dies between the two has emptied an ELR without need, which costs no record.
+ * When min.insync.replicas is lowered, the eligible leader replicas (ELR, KIP-966) are cleared wherever the ISR meets
+ * the new value. The ELR must be cleared before the value changes, to prevent this sequence:
+ *   1. ISR {B1}, ELR {B2}, min.insync.replicas 2: the high watermark is stalled, so B2 has every committed record.
+ *   2. The value becomes 1. B1 sees the change and advances the high watermark without B2.
+ *   3. B1 dies. If B2 were still eligible, it would lead without records that B1 has acknowledged.
+ * If the controller crashes between the two steps, an ELR was cleared unnecessarily, which loses no records.
  *
- * unclean.leader.election.enable switched on: partitions without a leader get one.
+ * When unclean.leader.election.enable is turned on, leaderless partitions get a leader.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { ConfigResource, ConfiguredBroker, MetadataImage, TopicImage } from '@barnabas/metadata';
@@ -32,12 +32,12 @@ export function planConfigChange(
   );
 }
 
-/** One broker's own value says nothing about topics: its leaders go by it, elections do not. */
+/** Elections ignore per-broker overrides. Such a value applies only to the leaders on that broker. */
 function concerns({ type, name }: ConfigResource, topic: TopicImage): boolean {
   return type === 'topic' ? topic.name === name : name === '';
 }
 
-/** Records that empty the ELRs which the change leaves without a reason. */
+/** Returns records that clear the ELR of each partition whose ISR meets the new min.insync.replicas. */
 function lostEligibility(
   image: MetadataImage,
   resource: ConfigResource,

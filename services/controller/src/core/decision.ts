@@ -1,37 +1,37 @@
 /**
- * What a handler decides: records to commit and an answer to give once they are. Deciding changes
- * nothing; only replaying the records does (timeline.ts).
+ * A decision is a handler's result: the records to commit, and the response to send once they are committed. Making a
+ * decision changes no state. Only replaying its records does (timeline.ts).
  */
 import { MetadataDelta } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 
-/** Records that are committed all or none: a topic and its partitions, for example. */
+/** Records that are committed atomically, such as a topic and its partitions. */
 export type Unit = readonly internal.MetadataRecord[];
 
 export interface Decision<R> {
-  /** In order. After a crash in the middle the first of them may be committed without the others. */
+  /** The units in commit order. After a crash, only a prefix of them may be committed. */
   readonly units: readonly Unit[];
-  /** What the units leave behind; absent where there are none. */
+  /** The image after applying the units. Absent if there are no units. */
   readonly image?: MetadataImage;
   readonly response: R;
 }
 
-/** An answer that changes nothing. */
+/** Returns a decision that has a response and no records. */
 export function answer<R>(response: R): Decision<R> {
   return { units: [], response };
 }
 
-/** What a part of a request is refused with; anything but a typed error is a fault of this program and passes on. */
+/** Converts a typed error to the result for one item of a request. Any other error is a bug and is rethrown. */
 export function refusal(error: unknown): v1.Error {
   if (error instanceof BarnabasError) return errorToProto(error);
   throw error;
 }
 
 /**
- * A decision in the making. `image` shows everything planned so far, so that the second of two
- * requests in one call, or an election after a fencing, is decided as if the first had happened.
+ * Builds a decision. `image` reflects everything planned so far, so each step sees the effects of the earlier ones: for
+ * example the second of two items in a request, or an election after a fencing.
  */
 export class Plan {
   #image: MetadataImage;

@@ -1,11 +1,10 @@
 /**
- * Emptying a broker and forgetting it. A broker that is being decommissioned gets no new replicas, and
- * those it has move to others, chosen as for new partitions: racks first, then evenness. Asking again
- * tells how far it is, moves what could not move before, and replaces a broker that was to take a
- * replica and does not serve any more.
+ * Drains and unregisters brokers. A decommissioning broker gets no new replicas, and its replicas move to brokers
+ * chosen as for new partitions: by rack first, then by balance. Repeating the request reports progress, retries
+ * replicas that could not move, and replaces any destination broker that is no longer serving.
  *
- * Errors: BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION (below metadata.version 2); for UnregisterBroker
- * INVALID_REQUEST (it runs, or holds replicas).
+ * Errors: BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION (below metadata.version 2). UnregisterBroker also fails with
+ * INVALID_REQUEST if the broker is running or holds replicas.
  */
 import type { Random } from '@barnabas/common';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
@@ -42,7 +41,7 @@ export function decommissionBroker(
   return plan.decide({ remainingPartitions: replicasOn(plan.image, brokerId), stuck });
 }
 
-/** The broker may get replicas again, and what was on its way off it stays. */
+/** Makes the broker eligible for new replicas again, and cancels the reassignments that move replicas off it. */
 export function cancelDecommission(
   image: MetadataImage,
   brokerId: number,
@@ -92,7 +91,7 @@ export function unregisterBroker(
   return plan.decide(undefined);
 }
 
-/** Plans a reassignment for each replica on the broker that is not on its way off it. Returns those that cannot leave. */
+/** Plans a reassignment for each replica on the broker that is not already moving. Returns those that cannot move. */
 function moveAway(
   plan: Plan,
   brokerId: number,
@@ -124,7 +123,7 @@ function moveAway(
   return stuck;
 }
 
-/** Of a partition's target: the broker itself, or brokers that were to take its place and do not run any more. */
+/** Returns the brokers to replace in a partition's target: this broker, or replacements for it that are now down. */
 function leavingOf(partition: PartitionImage, brokerId: number, { standings }: PartitionElections): readonly number[] {
   const target = targetOf(partition);
   if (target.includes(brokerId)) return [brokerId];

@@ -1,12 +1,13 @@
 /**
- * Elections that clients ask for (KIP-460), and the leaderships that go back to preferred leaders by
- * themselves (auto.leader.rebalance.enable).
+ * Leader elections requested by clients (KIP-460), and automatic rebalancing to preferred leaders
+ * (auto.leader.rebalance.enable).
  *
- * ElectLeaders, whole: INVALID_REQUEST (unknown kind of election, too many partitions). Each partition's own:
+ * ElectLeaders fails as a whole with INVALID_REQUEST (unknown election type, too many partitions). Errors per
+ * partition:
  *   UNKNOWN_TOPIC_OR_PARTITION
- *   ELECTION_NOT_NEEDED              PREFERRED: the preferred leader leads; UNCLEAN: there is a leader
- *   PREFERRED_LEADER_NOT_AVAILABLE   it does not serve, is not in sync, cannot use its replica, or its disk is full
- *   ELIGIBLE_LEADERS_NOT_AVAILABLE   UNCLEAN: no replica serves
+ *   ELECTION_NOT_NEEDED              PREFERRED: the preferred leader already leads; UNCLEAN: there is a leader
+ *   PREFERRED_LEADER_NOT_AVAILABLE   it is not serving or not in sync, its replica is offline, or its disk is full
+ *   ELIGIBLE_LEADERS_NOT_AVAILABLE   UNCLEAN: no replica is on a serving broker
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { ConfiguredBroker, MetadataImage } from '@barnabas/metadata';
@@ -77,7 +78,7 @@ function electPreferred(elections: PartitionElections, at: PartitionAt): interna
 
 function electUnclean(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord {
   const { replicas, leader, offlineReplicas } = at.partition;
-  // One that has lost records leads by name.
+  // An offline leader has lost records and is the leader in name only.
   if (leader !== NO_LEADER && !offlineReplicas.includes(leader)) throw notNeeded(`broker ${leader} leads`);
   const record = elections.change(at, { election: 'unclean' });
   if (record !== undefined) return record;
@@ -91,19 +92,19 @@ function notNeeded(why: string): BarnabasError {
   return new BarnabasError('ELECTION_NOT_NEEDED', `no election is needed: ${why}`);
 }
 
-/** Leaderships that move in one decision, so that a broker which comes back does not get everything in one moment. */
+/** Maximum leaderships moved per decision, so that a returning broker does not take its whole load at once. */
 export const MAX_REBALANCED_LEADERS = 1_000;
 
 export interface Rebalance {
   readonly moved: number;
-  /** More are to move. */
+  /** Whether more leaderships remain to be moved. */
   readonly isMore: boolean;
 }
 
 /**
- * Gives leaderships back to brokers that lack more than leader.imbalance.per.broker.percentage of those
- * that are theirs by preference. Partitions that are being reassigned are left alone, and so is a broker that still
- * catches up: as a leader it would hold up producers, and it gets its share the next time.
+ * Returns leaderships to each broker that is missing more than leader.imbalance.per.broker.percentage of its preferred
+ * ones. Skips partitions that are being reassigned. Also skips a broker that is still catching up, because it would
+ * delay producers as a leader; a later run gives it its share.
  */
 export function rebalanceLeaders(
   image: MetadataImage,

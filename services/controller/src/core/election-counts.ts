@@ -1,7 +1,8 @@
 /**
- * Which elections a committed batch holds, for metrics. The log does not say whether an election was clean. An unclean
- * one shows by a new leader that was in neither ISR nor ELR, while no earlier leader ran that could have taken it into
- * the ISR in the same change (a leader that shuts down, or whose reassignment ends).
+ * Counts the elections in a committed batch, for metrics. The log does not record whether an election was clean. An
+ * election counts as unclean if the new leader was in neither the ISR nor the ELR and the previous leader was not
+ * running. A running leader can add its successor to the ISR in the same change, on shutdown or at the end of a
+ * reassignment.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { PartitionImage } from '@barnabas/metadata';
@@ -9,9 +10,9 @@ import type { internal } from '@barnabas/protocol';
 import type { CommittedBatch } from './timeline.js';
 
 export interface ElectionCounts {
-  /** Partitions that got another leader. */
+  /** Number of partitions whose leader changed. */
   readonly elections: number;
-  /** Those of them whose leader was not known to hold everything committed. */
+  /** Number of those whose new leader was not known to hold all committed records. */
   readonly unclean: number;
 }
 
@@ -28,8 +29,8 @@ export function electionsIn(committed: CommittedBatch): ElectionCounts {
 }
 
 /**
- * Names of the partitions that a committed batch leaves without a leader. None where the last broker shuts down in good
- * order: who stops a whole cluster knows that it does not serve.
+ * Returns the names of the partitions that lose their leader in a committed batch. Returns none when the last broker
+ * shuts down cleanly: an operator who stops the whole cluster knows that it is unavailable.
  */
 export function leaderlessIn({ batch, changes, image }: CommittedBatch): readonly string[] {
   const isShutdown = batch.records.some(
@@ -48,7 +49,7 @@ export function leaderlessIn({ batch, changes, image }: CommittedBatch): readonl
   return names;
 }
 
-/** Goes through a batch, since one record of it may follow from another. */
+/** Replays a batch in order, because a record may depend on an earlier one in the same batch. */
 class ElectionReplay {
   elections = 0;
   unclean = 0;
@@ -65,7 +66,7 @@ class ElectionReplay {
     const { topicId, partition } = record;
     const key = `${partition}/${topicId}`;
     const before = this.#partitions.get(key) ?? this.committed.changes.base.topics.partition(topicId, partition);
-    // Created in this batch: its log is empty, so any leader has all of it.
+    // The partition was created in this batch. Its log is empty, so any election is clean.
     if (before === undefined) return;
     const { leader = before.leader } = record;
     if (leader !== NO_LEADER && leader !== before.leader) {

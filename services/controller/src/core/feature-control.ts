@@ -1,14 +1,15 @@
 /**
- * Features and their levels (KIP-584), changed while the cluster runs: what a later release may write
- * into the metadata log is switched on when every node knows it.
+ * Feature levels (KIP-584), which can change while the cluster runs. A newer release writes new kinds of metadata only
+ * after its level is enabled, which requires every node to support it.
  *
- * A level is refused (FEATURE_UPDATE_FAILED) that some node does not support: a registered broker, also
- * one that is fenced and may come back, or a controller. Brokers say what they support when they
- * register; controllers are asked, and one that does not answer counts as one that supports nothing.
- * A lower level has to be allowed by the request, and metadata.version goes down only while the log
- * says nothing that the lower level has no words for. storage.version and streams.version never go down.
+ * An update fails with FEATURE_UPDATE_FAILED if any controller or registered broker does not support the level. This
+ * includes fenced brokers, which may come back. Brokers report their features when they register. Controllers are
+ * queried, and one that does not respond is treated as supporting nothing.
  *
- * Errors: FEATURE_UPDATE_FAILED, INVALID_REQUEST (a feature twice, a negative level, none at all).
+ * A downgrade must be allowed by the request. metadata.version can be lowered only if the lower level can represent all
+ * current metadata. storage.version and streams.version can never be lowered.
+ *
+ * Errors: FEATURE_UPDATE_FAILED, INVALID_REQUEST (duplicate feature, negative level, no updates).
  */
 import {
   METADATA_VERSION,
@@ -30,13 +31,13 @@ import { Plan, answer } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_FEATURES } from './limits.js';
 
-/** A controller and what it supports; nothing if it did not answer. */
+/** A controller and its supported features, which are undefined if it did not respond. */
 export interface ControllerFeatures {
   readonly id: number;
   readonly supported: ReadonlyMap<string, FeatureRangeImage> | undefined;
 }
 
-/** The levels now, and what this controller supports, by name. */
+/** Returns each feature's current level and the range that this controller supports, sorted by name. */
 export function describeFeatures(image: MetadataImage): v1.Feature[] {
   const names = new Set([...SUPPORTED_FEATURES.keys(), ...image.features.keys()]);
   return [...names].sort().map((name) => {
@@ -45,7 +46,7 @@ export function describeFeatures(image: MetadataImage): v1.Feature[] {
   });
 }
 
-/** `controllers`: all of the quorum, this one included. */
+/** `controllers` lists every member of the quorum, including this one. */
 export function updateFeatures(
   image: MetadataImage,
   request: Pick<v1.UpdateFeaturesRequest, 'updates' | 'validateOnly'>,
@@ -63,7 +64,7 @@ export function updateFeatures(
   }
   if (request.validateOnly) return answer(undefined);
   const plan = new Plan(image);
-  // All or none: one unit.
+  // A single unit makes the update atomic.
   plan.add(records);
   return plan.decide(undefined);
 }
@@ -129,7 +130,7 @@ function usersIn({ configs }: MetadataImage, level: number): string | undefined 
   return `there are ${configs.users.size} users: remove them first`;
 }
 
-/** What speaks against a level without replication. */
+/** Returns the reason, if any, that prevents a downgrade to a level without replication. */
 function replicationIn(image: MetadataImage): string | undefined {
   for (const { id, decommissioning } of image.brokers.values()) {
     if (decommissioning) return `broker ${id} is being decommissioned`;

@@ -1,19 +1,20 @@
 /**
- * Replicas that take no records because their disks are full, as brokers tell it with their heartbeats. Not replicated: a
- * new active controller knows it once each broker has been heard from. Brokers of earlier releases tell nothing.
+ * Tracks replicas that reject writes because their disks are full, as reported in broker heartbeats. This state is not
+ * replicated: a new active controller rebuilds it from the next heartbeats. Brokers of earlier releases do not report
+ * it.
  */
 import type { internal } from '@barnabas/protocol';
 
 export class FullReplicas {
   readonly #byBroker = new Map<number, ReadonlyMap<string, ReadonlySet<number>>>();
 
-  /** Replaces what the broker said before. */
+  /** Replaces the broker's previous report. */
   heard(brokerId: number, topics: readonly internal.FullTopic[]): void {
     if (topics.length === 0) this.#byBroker.delete(brokerId);
     else this.#byBroker.set(brokerId, new Map(topics.map((topic) => [topic.topicId, new Set(topic.partitions)])));
   }
 
-  /** What was said to a former leader is old. */
+  /** Discards all reports, which are stale after a controller failover. */
   forget(): void {
     this.#byBroker.clear();
   }

@@ -1,11 +1,12 @@
 /**
- * Which gateways are alive, by their heartbeats, so that those of a set can name each other to clients. Not replicated: a new
- * active controller knows them within a lease, and says until then that its answer is partial.
+ * Tracks live gateways by their heartbeats, so that the gateways of a set can advertise each other to clients. Leases
+ * are not replicated: a new active controller learns them within one lease period, and marks its responses as partial
+ * until then.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 
-/** Gateways are heard from twice a second. */
+/** Gateways send a heartbeat twice per second. */
 export const GATEWAY_LEASE_MS = 3_000;
 
 interface Lease {
@@ -16,7 +17,7 @@ interface Lease {
 }
 
 export class GatewayLeases {
-  /** By incarnation. */
+  /** Keyed by incarnation id. */
   readonly #leases = new Map<string, Lease>();
   #heardAtMs = Number.NEGATIVE_INFINITY;
   #listensSinceMs = 0;
@@ -27,10 +28,10 @@ export class GatewayLeases {
     if (incarnationId === '' || address === undefined || address.host === '' || address.port < 1) {
       throw new BarnabasError('INVALID_REQUEST', 'a gateway names its incarnation, its host and its port');
     }
-    // Where all were silent, the fault may be this controller's: it was not active, stalled or cut off.
+    // If all gateways were silent, this controller may have been inactive, stalled or partitioned.
     if (nowMs - this.#heardAtMs > GATEWAY_LEASE_MS / 2) this.#listensSinceMs = nowMs;
     this.#heardAtMs = nowMs;
-    // A heartbeat that its gateway has given up on may arrive after the one with which it leaves.
+    // A heartbeat that timed out on the gateway may arrive after its final, leaving heartbeat.
     const isLeaving = leaving || this.#leases.get(incarnationId)?.isLeaving === true;
     this.#leases.set(incarnationId, { set, address, isLeaving, heardAtMs: nowMs });
 

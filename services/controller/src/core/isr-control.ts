@@ -1,23 +1,22 @@
 /**
- * What brokers tell of replicas: leaders, which are in sync (KIP-497, KIP-903), and holders, which of
- * their own they cannot use. Each partition stands or falls alone.
+ * Handles replica state reported by brokers: ISR changes from leaders (KIP-497, KIP-903), and offline replicas from the
+ * brokers that host them. Each partition succeeds or fails independently.
  *
- * AlterPartition, whole: STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION (below
- * metadata.version 2), INVALID_REQUEST (too many partitions). Each partition, looked for in this order:
- *   INVALID_REQUEST             named twice
- *   UNKNOWN_TOPIC_ID            no such topic: it has been deleted
- *   UNKNOWN_TOPIC_OR_PARTITION  no such partition of it
- *   NOT_CONTROLLER              an epoch that lies ahead of what this controller knows
- *   FENCED_LEADER_EPOCH         the sender leads no more, or leads in a later epoch
- *   INVALID_REQUEST             the sender does not lead; the ISR lacks it, names a broker twice, or
- *                               names one that has no replica
- *   INVALID_UPDATE_VERSION      the partition has changed since: decide again on the state in the answer
- *   INELIGIBLE_REPLICA          a member is fenced, has registered again, or is new and shuts down
- *   NEW_LEADER_ELECTED          done, and a new leader epoch has begun with it
+ * AlterPartition fails as a whole with STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION (below
+ * metadata.version 2) or INVALID_REQUEST (too many partitions). Errors per partition, in the order checked:
+ *   INVALID_REQUEST             duplicate partition
+ *   UNKNOWN_TOPIC_ID            the topic has been deleted
+ *   UNKNOWN_TOPIC_OR_PARTITION  the topic has no such partition
+ *   NOT_CONTROLLER              an epoch is newer than this controller's
+ *   FENCED_LEADER_EPOCH         the sender is no longer the leader, or leads in a later epoch
+ *   INVALID_REQUEST             the sender is not the leader; or the ISR omits the sender, has a duplicate, or
+ *                               includes a broker that has no replica
+ *   INVALID_UPDATE_VERSION      the partition has changed; the leader must re-evaluate with the returned state
+ *   INELIGIBLE_REPLICA          a member is fenced, has re-registered, or is joining while it shuts down
+ *   NEW_LEADER_ELECTED          the change was applied and started a new leader epoch
  *
- * ReportOfflineReplicas: STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION,
- * INVALID_REQUEST (too many replicas). Replicas of topics that are gone, or that the broker does not
- * hold any more, are passed over.
+ * ReportOfflineReplicas fails with STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION or INVALID_REQUEST
+ * (too many replicas). It ignores replicas of deleted topics and replicas that the broker no longer hosts.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
@@ -31,7 +30,7 @@ import type { PartitionAt } from './leader-election.js';
 import type { PartitionEvent } from './partition-change.js';
 import { checkPartitionCount } from './partition-names.js';
 
-/** `broker`: the sender, whose epoch has been checked. */
+/** `broker` is the sender. The caller has checked its epoch. */
 export function alterPartitions(
   image: MetadataImage,
   broker: BrokerImage,
@@ -58,13 +57,13 @@ export function alterPartitions(
       return refusal(error);
     }
   });
-  // Once for all: each partition is named once, so none builds on what another becomes.
+  // The units can be added together: each partition appears once, so no change depends on another.
   plan.addAll(units);
   const results = entries.map((entry, index) => resultOf(plan.image, entry, errors[index]));
   return plan.decide(results);
 }
 
-/** Plans that a broker's replicas leave ISR and ELR, and that others lead, as far as there are any. */
+/** Removes a broker's offline replicas from the ISR and ELR, and elects other leaders where possible. */
 export function reportOffline(
   image: MetadataImage,
   broker: BrokerImage,
@@ -82,7 +81,7 @@ export function reportOffline(
     const partition = topic?.partitions[replica.partition];
     if (topic === undefined || partition?.replicas.includes(broker.id) !== true || seen.has(keyOf(replica))) continue;
     seen.add(keyOf(replica));
-    // A report that has come twice. One from this epoch is new: the replica has spoken in it since.
+    // Skip duplicate reports. A report from the current epoch is new, since the replica was active in that epoch.
     const known = partition.offlineReplicas.includes(broker.id);
     if (known && replica.leaderEpoch < partition.leaderEpoch) continue;
     const isRetry = replica.retry === true;
@@ -105,8 +104,8 @@ function offlineEvent({ id }: BrokerImage, { lost }: internal.OfflineReplica): P
 }
 
 /**
- * The ISR as it is, and a new partition epoch: with it an earlier request that is still on its way can
- * never be carried out, which is what a leader may have asked for (replication.md, race 8).
+ * Returns a record that keeps the ISR and bumps the partition epoch. This fences any earlier request that is still in
+ * flight, which may be the leader's intent (replication.md, race 8).
  */
 function affirmation({ topic, number, partition }: PartitionAt): internal.MetadataRecord {
   const partitionChange = { topicId: topic.id, partition: number, isr: { ids: [...partition.isr] } };
@@ -194,17 +193,17 @@ function ineligibility(
 ): string | undefined {
   if (broker === undefined) return 'is not registered';
   if (broker.fenced) return 'is fenced';
-  // The leader has seen it under an earlier registration. Since then it has restarted, and what it had
-  // without a sync may be gone (KIP-903).
+  // The leader saw this broker under an earlier registration. It has restarted since, and may have lost unsynced writes
+  // (KIP-903).
   if (member.brokerEpoch !== -1 && member.brokerEpoch !== broker.epoch) {
     return `has registered again: its broker epoch is ${broker.epoch}, not ${member.brokerEpoch}`;
   }
-  // Members that shut down stay as long as they are needed; that is decided with the change.
+  // Existing members that are shutting down stay while they are needed. The partition change decides that.
   if (!serves(broker) && !partition.isr.includes(broker.id)) return 'shuts down';
   return undefined;
 }
 
-/** How the partition stands after the decision. */
+/** Returns the partition's state after the decision. */
 function resultOf(
   image: MetadataImage,
   { topicId, partition: number, leaderEpoch }: internal.AlterPartitionEntry,

@@ -1,6 +1,6 @@
 /**
- * Elections and everything else that happens to many partitions at once, planned in one decision. What
- * becomes of each is said in partition-change.ts.
+ * Plans elections and other changes to many partitions in one decision. The rules for a single partition are in
+ * partition-change.ts.
  */
 import { METADATA_VERSION, REPLICATION_METADATA_VERSION } from '@barnabas/metadata';
 import type { ConfiguredBroker, MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
@@ -14,14 +14,14 @@ import { changePartition, changeRecord } from './partition-change.js';
 import type { PartitionEvent } from './partition-change.js';
 import { TopicRules } from './topic-rules.js';
 
-/** A partition and where it belongs. */
+/** A partition with its topic and number. */
 export interface PartitionAt {
   readonly topic: TopicImage;
   readonly number: number;
   readonly partition: PartitionImage;
 }
 
-/** Whether the metadata log may hold what replication needs. */
+/** Whether metadata.version is high enough for replication. */
 export function isReplicationServed(image: MetadataImage): boolean {
   return (image.features.get(METADATA_VERSION) ?? 0) >= REPLICATION_METADATA_VERSION;
 }
@@ -35,7 +35,7 @@ export function checkReplicationServed(image: MetadataImage): void {
   );
 }
 
-/** What partitions of one image become, with whatever they have in common looked up once. */
+/** Computes changes to the partitions of one image, caching the lookups that they share. */
 export class PartitionElections {
   readonly standings: Standings;
   readonly #rules = new Map<string, TopicRules>();
@@ -58,7 +58,7 @@ export class PartitionElections {
     return rules;
   }
 
-  /** The preferred leader could lead and does not. */
+  /** Whether the preferred leader is able to lead but is not the current leader. */
   canTakeOver({ topic, number, partition }: PartitionAt): boolean {
     const { replicas, isr, leader, offlineReplicas } = partition;
     const [preferred] = replicas;
@@ -66,7 +66,7 @@ export class PartitionElections {
     return isr.includes(preferred) && this.standings.serves(preferred) && !offlineReplicas.includes(preferred);
   }
 
-  /** The record that follows from the event; undefined if nothing changes. */
+  /** Returns the record that results from the event, or undefined if nothing changes. */
   change({ topic, number, partition }: PartitionAt, event: PartitionEvent): internal.MetadataRecord | undefined {
     const { standings, full } = this;
     const surroundings = {
@@ -81,9 +81,9 @@ export class PartitionElections {
 }
 
 /**
- * Plans what happens to those partitions of `plan.image` for which there is an event.
- * Goes through all partitions: coming and going of brokers is rare, and 100,000 partitions take
- * milliseconds, while an index of who holds what would cost at every change.
+ * Plans a change for each partition of `plan.image` for which `eventOf` returns an event.
+ * This scans all partitions. Brokers rarely join or leave and 100,000 partitions take milliseconds, whereas an index by
+ * broker would need updating on every change.
  */
 export function changePartitions(
   plan: Plan,
@@ -104,7 +104,7 @@ export function changePartitions(
   plan.addAll(units);
 }
 
-/** What brokers' coming and going makes of the partitions that `concerns` picks. */
+/** Re-evaluates the partitions selected by `concerns` after brokers have joined or left. */
 export function reelect(
   plan: Plan,
   defaults: ConfiguredBroker,

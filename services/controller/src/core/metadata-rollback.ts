@@ -1,15 +1,16 @@
 /**
- * Repairs a metadata log that was restored from an older copy, as far as a registering broker can tell what it has lost.
+ * Repairs a metadata log that was restored from an older copy, to the extent that a registering broker can detect the
+ * loss.
  *
- * Partition logs hold leader epochs and producer ids that the lost records had assigned. Assigning them again would
- * make different records look identical to replicas, and new records look like duplicates. So both skip ahead.
+ * Partition logs contain leader epochs and producer ids that the lost records had assigned. Reusing them would make
+ * different records look identical to replicas, and new records look like duplicates. Both therefore skip ahead.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { Plan, Unit } from './decision.js';
 import { PRODUCER_ID_BLOCK_SIZE } from './limits.js';
 
-/** The broker stores what it has seen every few seconds. This covers what may have been assigned since. */
+/** Brokers persist the values that they have seen every few seconds. The margin covers values assigned since. */
 const MARGIN = 100;
 const MAX_LEADER_EPOCH = 2 ** 30;
 

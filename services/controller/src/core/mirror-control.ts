@@ -1,14 +1,15 @@
 /**
- * Mirror topics: promoted, paused, resumed, made to follow; and what leaders of their partitions learn of the source.
+ * Manages mirror topics: promote, pause, resume and follow. Also records the source state that partition leaders
+ * report.
  * Protocol: docs/protocols/mirroring.md.
  *
- * Either the source or producers may write to a topic, for a whole leader epoch. So a change between the two raises the
- * epoch of every partition: records that were fetched under the old epoch are not appended any more, and producers are
- * refused until the leader knows of the change.
+ * Within one leader epoch, a topic is written either by its source or by producers. Switching between the two therefore
+ * bumps the epoch of every partition: records fetched under the old epoch are no longer appended, and producers are
+ * rejected until the leader sees the change.
  *
- * AlterMirrors. The request: UNSUPPORTED_VERSION, INVALID_REQUEST (no action; FOLLOW without topics), RESOURCE_NOT_FOUND
- * (no such link). Each topic: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION (internal), INVALID_REQUEST (named
- * twice, of another link, or in a state that does not allow it).
+ * AlterMirrors fails as a whole with UNSUPPORTED_VERSION, INVALID_REQUEST (no action; FOLLOW without topics) or
+ * RESOURCE_NOT_FOUND (unknown link). Errors per topic: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION (internal
+ * topic), INVALID_REQUEST (duplicate, belongs to another link, or its state does not allow the action).
  * AlterMirrorPartition: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH, INVALID_REQUEST.
  */
 import {
@@ -42,7 +43,7 @@ export function checkMirrorsVersion(image: MetadataImage): void {
   );
 }
 
-/** Throws what speaks against a link's configuration as it is to be. */
+/** Throws if the proposed configuration of a link is invalid. */
 export function checkLink(image: MetadataImage, name: string, entries: ReadonlyMap<string, string>): void {
   if (entries.size === 0) {
     const topic = [...image.topics.values()].find((one) => isMirror(one) && one.mirror?.link === name);
@@ -95,7 +96,7 @@ const CHANGES: Readonly<Partial<Record<v1.MirrorAction, Change>>> = {
   [v1.MirrorAction.FOLLOW]: follow,
 };
 
-/** All of a link that the change can mean. */
+/** Returns all topics of the link to which the change applies. */
 function topicsOf(image: MetadataImage, link: string, change: Change): string[] {
   const state = change === resume ? 'paused' : 'mirroring';
   const isMeant = ({ mirror }: TopicImage): boolean =>
@@ -123,7 +124,7 @@ function resume(topic: TopicImage, link: string): internal.MetadataRecord[] {
   return [stateRecord(topic, { ...mirrorOf(topic, link), state: 'mirroring' })];
 }
 
-/** The leaders find out where the logs part: only they can ask the other cluster. */
+/** The partition leaders find where the logs diverge, because only they can query the source cluster. */
 function follow(topic: TopicImage, link: string, image: MetadataImage): internal.MetadataRecord[] {
   if (isInternalTopic(topic.name)) {
     throw new BarnabasError('INVALID_TOPIC_EXCEPTION', `topic ${topic.name} is internal: it is never a mirror`);
@@ -162,7 +163,7 @@ function withNewEpochs(
   });
 }
 
-/** `leader`: the sender, whose broker epoch has been checked. */
+/** `leader` is the sender. The caller has checked its broker epoch. */
 export function alterMirrorPartition(
   image: MetadataImage,
   leader: BrokerImage,

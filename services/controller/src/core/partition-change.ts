@@ -1,36 +1,38 @@
 /**
- * What becomes of one partition when something happens to it or to its brokers: the one place where
- * ISR, eligible leader replicas (ELR, KIP-966), leader and reassignment are decided, for every request.
- * Pure: a state and an event give the next state. Protocol: docs/protocols/metadata.md, section 7.
+ * The partition state machine. Every change to the ISR, the eligible leader replicas (ELR, KIP-966), the leader or a
+ * reassignment is decided here, as a pure function from a state and an event to the next state.
+ * Protocol: docs/protocols/metadata.md, section 7.
  *
- * The rules, in their order:
- *   1  a broker that does not run leaves the ISR, and so does one that shuts down if enough others remain
- *      for min.insync.replicas. Only members of the ISR and the ELR are known to hold everything; so the
- *      last members stay in the ISR by name when none is left that runs
- *   2  a reassignment whose target is all in sync is complete, if one of them can lead
- *   3  a replica that leaves an ISR that is then smaller than min.insync.replicas is eligible, unless it
- *      may miss what is committed; beside a larger ISR no replica is eligible
- *   4  a leader that is in the ISR and serves stays, and one that shuts down while no member of the ISR
- *      serves; else the first replica that serves and is in the ISR leads; else the first that serves
- *      and is eligible, with an ISR of itself; else, where an unclean election is allowed, the last
- *      known leader or the first replica that serves, with an ISR of itself; else there is no leader
- *      Of the ISR, those whose disk is full do not count as long as min.insync.replicas others remain
- *   5  the leader epoch grows with each change of leader, and also when a replica goes or cannot be
- *      used: nothing that a leader knows about a replica may outlive that replica's log
+ * The rules, in order:
+ *   1  A broker that is down leaves the ISR. So does one that is shutting down, if min.insync.replicas others remain.
+ *      Only ISR and ELR members are known to hold all committed records, so the last members stay listed in the ISR
+ *      when none of them is running.
+ *   2  A reassignment completes when all target replicas are in sync and one of them can lead.
+ *   3  A replica that leaves the ISR joins the ELR if the ISR is then smaller than min.insync.replicas, unless the
+ *      replica may be missing committed records. Otherwise the ELR is empty.
+ *   4  The leader is the first of these that exists:
+ *        - the current leader, if it is in the ISR and is serving, or is shutting down while no ISR member is serving
+ *        - the first serving replica in the ISR
+ *        - the first serving replica in the ELR, which becomes the only ISR member
+ *        - if unclean election is allowed, the last known leader or the first serving replica, which becomes the only
+ *          ISR member
+ *      Otherwise there is no leader. ISR members with a full disk are skipped if min.insync.replicas others remain.
+ *   5  The leader epoch increases on every leader change, and also when a replica is removed or goes offline: a
+ *      leader's knowledge of a replica must not outlive that replica's log.
  *
- * Why rule 3 is sound: while any replica is eligible, or the ISR is smaller than
- * min.insync.replicas, the leader does not move the high watermark. What is committed is then what was
- * committed when the replica left, and it had that.
+ * Rule 3 is safe because the leader does not advance the high watermark while the ELR is non-empty or the ISR is
+ * smaller than min.insync.replicas. Nothing is committed after the replica leaves, and it had all records committed
+ * until then.
  *
- * Invariants of every next state (cluster-lives.property.test.ts):
- *   PC1  the ISR is a subset of the replicas and not empty; a leader is in it
+ * Invariants of every resulting state (cluster-lives.property.test.ts):
+ *   PC1  the ISR is a non-empty subset of the replicas, and contains the leader if there is one
  *   PC2  the ELR is a subset of the replicas, disjoint from the ISR, and empty while the ISR has
  *        min.insync.replicas members
- *   PC3  there is a leader while a member of ISR or ELR serves and its replica can be used
- *   PC5  a replica that has lost records, and is the last that was known to have them, is offline until an unclean
- *        election that a client asks for accepts that. It leads by name meanwhile, so that clients hear what is lost
+ *   PC3  there is a leader whenever an ISR or ELR member is serving and its replica is usable
  *   PC4  adding and removing replicas are among the replicas; when a reassignment ends, the replicas are
- *        exactly its target, or what they were before it if it was cancelled
+ *        exactly its target, or the original replicas if it was cancelled
+ *   PC5  if the last replica known to hold some records loses them, it stays offline until a client accepts the loss by
+ *        requesting an unclean election. Meanwhile it is the nominal leader, so that clients learn what was lost
  */
 import { assert } from '@barnabas/common';
 import { NO_LEADER, lostReplicaMessages } from '@barnabas/metadata';
@@ -39,46 +41,46 @@ import type { internal } from '@barnabas/protocol';
 import type { Standings } from './broker-standing.js';
 import type { PartitionRules } from './topic-rules.js';
 
-/** All replicas, and which of them a reassignment adds and takes away; as in PartitionImage. */
+/** All replicas, and those that a reassignment is adding and removing, as in PartitionImage. */
 export type Assignment = Pick<PartitionImage, 'replicas' | 'addingReplicas' | 'removingReplicas'>;
 
 /** A partition without its epochs. */
 export type PartitionState = Omit<PartitionImage, 'leaderEpoch' | 'partitionEpoch'>;
 
-/** What happens. Empty: only that brokers come and go. */
+/** An event that affects a partition. An empty event means that only broker states have changed. */
 export interface PartitionEvent {
-  /** The ISR that its leader asks for. Who is in it can be used. */
+  /** The ISR that the leader proposes. Its members count as usable. */
   readonly isr?: readonly number[];
   /** A reassignment begins, changes or is cancelled. */
   readonly assignment?: Assignment;
-  /** The replica of this broker, which does not run, may miss what is committed. */
+  /** A broker that is down and whose replica may be missing committed records. */
   readonly mayMissRecords?: number;
   /** This broker cannot use its replica. */
   readonly offline?: number;
   /** This replica has lost records. */
   readonly lost?: LostReplicaImage;
-  /** This broker has restarted: its replica may be tried again. */
+  /** A broker that has restarted, so its replica may be retried. */
   readonly restarted?: number;
-  /** `preferred`: the preferred leader is to lead if it is in sync. `unclean`: any replica, if there is no leader. */
+  /** `preferred` elects the preferred leader if it is in sync. `unclean` elects any replica if there is no leader. */
   readonly election?: 'preferred' | 'unclean';
 }
 
 export interface PartitionSurroundings {
   readonly standings: Standings;
   readonly rules: PartitionRules;
-  /** metadata.version lets the log say who led last. */
+  /** Whether metadata.version supports recording the last known leader. */
   readonly remembersLeaders: boolean;
-  /** Whether the disk of this broker has no room for records of the partition. Absent: each has. */
+  /** Whether the broker's disk is too full for this partition's records. If absent, no disk is full. */
   readonly isFull?: (brokerId: number) => boolean;
 }
 
 export interface PartitionChange {
   readonly next: PartitionState;
-  /** A new leader epoch begins. */
+  /** Whether the change starts a new leader epoch. */
   readonly newLeaderEpoch: boolean;
 }
 
-/** The replicas that a partition is to have when a reassignment under way is over. */
+/** Returns the replicas that the partition will have once any ongoing reassignment completes. */
 export function targetOf({ replicas, removingReplicas }: Assignment): readonly number[] {
   return removingReplicas.length === 0 ? replicas : replicas.filter((id) => !removingReplicas.includes(id));
 }
@@ -97,13 +99,13 @@ export function changePartition(
   assert(next.isr.length > 0, 'an ISR is never empty', { isr: partition.isr.join(), event: JSON.stringify(event) });
   const newLeaderEpoch =
     next.leader !== partition.leader ||
-    // An unclean election has accepted what the leader has lost.
+    // An unclean election has accepted the leader's data loss.
     (partition.offlineReplicas.includes(next.leader) && !next.offlineReplicas.includes(next.leader)) ||
     partition.replicas.some((id) => !next.replicas.includes(id)) ||
-    // A replica that its leader may still believe in. Without a new epoch:
-    //   1. B2's replica has everything but is out of the ISR; B1 leads and knows its log end.
-    //   2. B2 finds its log corrupt, reports it, and deletes it, since the ISR does not have it.
-    //   3. B1, on what it knew before, asks for B2 to join the ISR, and it does: an empty log.
+    // The leader may have stale state for the offline replica. Without a new epoch, this could happen:
+    //   1. B2's replica is complete but not in the ISR. B1 is the leader and knows B2's log end offset.
+    //   2. B2 finds its log corrupt, reports it, and deletes it because it is not in the ISR.
+    //   3. B1 uses its stale state to add B2 to the ISR, and B2 joins with an empty log.
     (event.offline !== undefined && partition.leader !== NO_LEADER);
   return { next, newLeaderEpoch };
 }
@@ -112,7 +114,7 @@ interface Elected {
   readonly isr: readonly number[];
   readonly leader: number;
   readonly clean: boolean;
-  /** It has lost records, and leads without them from now on. */
+  /** The replica whose data loss was accepted. It now leads without the lost records. */
   readonly accepted?: number;
 }
 
@@ -122,7 +124,7 @@ const isOf =
     brokerId === id;
 
 class Transition {
-  /** Replicas that must not lead cleanly again on what they were believed to have. */
+  /** Replicas whose logs can no longer be trusted for a clean election. */
   readonly #suspect: ReadonlySet<number>;
 
   constructor(
@@ -142,10 +144,10 @@ class Transition {
     const isComplete = (inSync: readonly number[]) => target.every((id) => inSync.includes(id));
     if (isComplete(this.#inSync(assignment))) {
       const completed = this.#settle({ replicas: target, addingReplicas: [], removingReplicas: [] });
-      // Not while all of the target shut down: another replica leads meanwhile.
+      // If all target replicas are shutting down, postpone completion and let another replica lead.
       return completed.leader === NO_LEADER ? settled : completed;
     }
-    // A replica that was just elected from outside the ISR may be all of the target.
+    // A replica just elected from outside the ISR may be the entire target.
     return isComplete(settled.isr) ? new Transition(settled, {}, this.surroundings).next() : settled;
   }
 
@@ -188,21 +190,21 @@ class Transition {
       if (usurper !== undefined) return { isr: [usurper], leader: usurper, clean: false };
     }
     const last = this.#lastOnes(assignment, isr, eligible);
-    // This leader refuses all clients, with what it has lost, until an unclean election accepts the loss.
+    // This leader rejects all clients with a description of its loss, until an unclean election accepts the loss.
     const loser = last.find((id) => standings.serves(id) && this.#lost().some(isOf(id)));
     if (loser === undefined) return { isr: last, leader: NO_LEADER, clean: true };
     if (this.event.election !== 'unclean') return { isr: last, leader: loser, clean: true };
     return { isr: [loser], leader: loser, clean: false, accepted: loser };
   }
 
-  /** Those that take records, if enough of them do for records to be committed; else all. */
+  /** Returns the replicas with free space if there are enough of them to commit records, otherwise all replicas. */
   #withRoom(serving: readonly number[], minIsr: number): readonly number[] {
     const { isFull } = this.surroundings;
     const roomy = isFull === undefined ? serving : serving.filter((id) => !isFull(id));
     return roomy.length >= minIsr ? roomy : serving;
   }
 
-  /** Who leads of those in sync; undefined if none of them can. */
+  /** Chooses a leader from the ISR. Returns undefined if no member can lead. */
   #leaderWithin(replicas: readonly number[], isr: readonly number[], serving: readonly number[]): number | undefined {
     const { leader } = this.partition;
     const [preferred] = replicas;
@@ -211,7 +213,7 @@ class Transition {
     return replicas.find((id) => serving.includes(id));
   }
 
-  /** The ISR while no replica can lead: the replicas that are known to have everything. */
+  /** Returns the ISR to keep while no replica can lead: the replicas known to hold all committed records. */
   #lastOnes(assignment: Assignment, running: readonly number[], eligible: readonly number[]): readonly number[] {
     if (running.length > 0) return running;
     const asked = this.#asked(assignment);
@@ -222,7 +224,7 @@ class Transition {
     return up.length > 0 ? up : eligible;
   }
 
-  /** Members of the ISR as it is asked for that run, and whose replicas can be used and trusted. */
+  /** Returns the members of the proposed ISR that are running and whose replicas are usable and trusted. */
   #inSync(assignment: Assignment): readonly number[] {
     const { standings } = this.surroundings;
     return this.#asked(assignment).filter((id) => standings.isUp(id) && !this.#suspect.has(id) && !this.#isOffline(id));
@@ -233,11 +235,11 @@ class Transition {
     return isr.filter((id) => replicas.includes(id));
   }
 
-  /** Who may be eligible beside this ISR. */
+  /** Returns the ELR that goes with this ISR. */
   #eligible(replicas: readonly number[], isr: readonly number[], minIsr: number): readonly number[] {
     if (isr.length >= minIsr) return [];
     const { isr: before, replicas: all, eligibleLeaderReplicas } = this.partition;
-    // After min.insync.replicas was lowered: the leader may have gone on without them since.
+    // If min.insync.replicas was lowered, the leader may have committed records without the previous ELR.
     const wasBelow = before.length < this.surroundings.rules.minIsr(all.length);
     const known = wasBelow ? [...eligibleLeaderReplicas, ...before] : before;
     return known.filter(
@@ -255,7 +257,7 @@ class Transition {
     return leader === NO_LEADER ? lastKnownElr : [leader];
   }
 
-  /** Those that were offline come first, in their order. */
+  /** Orders the replicas so that those already offline come first, in their existing order. */
   #inOrder(replicas: readonly number[]): readonly number[] {
     const known = this.partition.offlineReplicas.filter((id) => replicas.includes(id));
     return [...known, ...replicas.filter((id) => !known.includes(id))];
@@ -269,11 +271,11 @@ class Transition {
     const { offline, lost, restarted, isr } = this.event;
     if (id === offline || id === lost?.brokerId) return true;
     if (!this.partition.offlineReplicas.includes(id) || isr?.includes(id) === true) return false;
-    // What is lost is not found again by a restart.
+    // A restart does not recover lost records.
     return id !== restarted || this.#lost().some(isOf(id));
   }
 
-  /** Replicas that have lost records, and have not confirmed since that they go on without them. */
+  /** Returns the replicas that have lost records and have not yet confirmed that they continue without them. */
   #lost(): readonly LostReplicaImage[] {
     const { lost, isr } = this.event;
     const known = (this.partition.lostReplicas ?? []).filter(({ brokerId }) => brokerId !== lost?.brokerId);
@@ -281,7 +283,7 @@ class Transition {
   }
 }
 
-/** The record that makes `next` of a partition; undefined if nothing changes. */
+/** Returns the record that changes the partition to `next`, or undefined if nothing changes. */
 export function changeRecord(
   at: { readonly topicId: string; readonly partition: number },
   before: PartitionState,
@@ -306,7 +308,7 @@ const LISTS = [
   'offlineReplicas',
 ] as const;
 
-/** The lists that differ. The order of replicas is a fact, that of other lists is not. */
+/** Returns the lists that differ. Order is significant only for `replicas`. */
 function difference(before: PartitionState, next: PartitionState): Partial<internal.PartitionChangeRecord> {
   const changed = LISTS.filter((list) =>
     list === 'replicas' ? !sameOrder(before[list], next[list]) : !sameMembers(before[list], next[list]),

@@ -1,4 +1,4 @@
-/** Partitions as requests of administrators name them. */
+/** Resolves the partitions listed in admin requests. */
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -14,7 +14,10 @@ export function partitionNamed(image: MetadataImage, name: string, number: numbe
   throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `${what} does not exist`);
 }
 
-/** Of a request that names some, or means all by naming none: each once, in order. Unknown topics keep their place. */
+/**
+ * Returns the requested partitions in order and without duplicates, or all partitions if none is listed. Unknown topics
+ * keep their position.
+ */
 export function namedPartitions(
   image: MetadataImage,
   topics: readonly v1.TopicPartitions[],
@@ -36,7 +39,7 @@ export function checkPartitionCount(count: number): void {
 
 function expand(image: MetadataImage, { topic, partitions }: v1.TopicPartitions) {
   const known = image.topics.named(topic);
-  // An unknown topic without partitions is refused by its first.
+  // An unknown topic listed without partitions gets its error on partition 0.
   const numbers = partitions.length > 0 ? partitions : known === undefined ? [0] : [...known.partitions.keys()];
   return numbers.map((partition) => ({ topic, partition }));
 }

@@ -1,9 +1,9 @@
 /**
- * Producer ids, handed to brokers in blocks so that none is ever given twice (KIP-730). A block whose
- * broker dies is lost: there are enough.
+ * Allocates producer ids to brokers in blocks, so that no id is issued twice (KIP-730). If a broker dies, the rest of
+ * its block is never used; the id space is large enough.
  *
- * Errors: BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH (by the caller's check), UNKNOWN_SERVER_ERROR
- * when 2^53 ids have been handed out.
+ * Errors: BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH (checked by the caller), and UNKNOWN_SERVER_ERROR once 2^53 ids
+ * have been allocated.
  */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';

@@ -1,17 +1,16 @@
 /**
- * Which brokers hold a partition's replicas, changed while it serves (KIP-455, KIP-860). A reassignment
- * adds the new replicas, waits until all of its target is in sync, and then takes the old ones away;
- * the waiting and the end of it are partition-change.ts's.
+ * Online partition reassignment (KIP-455, KIP-860). A reassignment adds the new replicas, waits until all target
+ * replicas are in sync, and then removes the old ones. partition-change.ts handles the waiting and the completion.
  *
- * Original: the replicas before the reassignment, which are all but those being added. Another target
- * while one is under way starts from the original again: what only the first target wanted goes at
- * once. The original itself, or an empty target, ends it where it began.
+ * The original replicas are those from before the reassignment: all except the ones being added. A new target for an
+ * ongoing reassignment starts again from the original replicas, and replicas needed only by the previous target are
+ * removed immediately. A target that is empty or equal to the original replicas cancels the reassignment.
  *
- * Errors, whole: UNSUPPORTED_VERSION (below metadata.version 2), INVALID_REQUEST (too many partitions).
- * Each partition's own: INVALID_REQUEST (named twice), UNKNOWN_TOPIC_OR_PARTITION,
- * INVALID_REPLICA_ASSIGNMENT (a broker twice, not registered, fenced, shutting down or being
- * decommissioned where it is to get a replica; or no replica with every record would be left),
- * INVALID_REPLICATION_FACTOR (it would change, and may not), NO_REASSIGNMENT_IN_PROGRESS.
+ * The request fails as a whole with UNSUPPORTED_VERSION (below metadata.version 2) or INVALID_REQUEST (too many
+ * partitions). Errors per partition: INVALID_REQUEST (duplicate), UNKNOWN_TOPIC_OR_PARTITION,
+ * INVALID_REPLICA_ASSIGNMENT (duplicate broker; a new replica's broker is unregistered, fenced, shutting down or
+ * decommissioning; or no remaining replica would have every record), INVALID_REPLICATION_FACTOR (the request forbids
+ * changing it), NO_REASSIGNMENT_IN_PROGRESS.
  */
 import type { ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
@@ -55,12 +54,12 @@ export function alterReassignments(
       return { topic, partition, error: refusal(error) };
     }
   });
-  // Once for all: each partition is named once.
+  // The units can be added together, because each partition appears once.
   plan.addAll(units);
   return plan.decide(results);
 }
 
-/** Those under way, of the partitions named or of all. */
+/** Lists the ongoing reassignments of the given partitions, or of all partitions if none is given. */
 export function listReassignments(
   image: MetadataImage,
   topics: readonly v1.TopicPartitions[],
@@ -82,12 +81,12 @@ function copied({ replicas, addingReplicas, removingReplicas }: Assignment) {
   };
 }
 
-/** Replicas before the reassignment under way, if there is one. */
+/** Returns the replicas as they were before any ongoing reassignment. */
 export function originalOf({ replicas, addingReplicas }: Assignment): readonly number[] {
   return addingReplicas.length === 0 ? replicas : replicas.filter((id) => !addingReplicas.includes(id));
 }
 
-/** Takes a reassignment back; throws INVALID_REPLICA_ASSIGNMENT if no replica with every record would be left. */
+/** Cancels a reassignment. Throws INVALID_REPLICA_ASSIGNMENT if no remaining replica would have every record. */
 export function cancellation(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord | undefined {
   if (!isReassigning(at.partition)) {
     throw new BarnabasError(
@@ -99,7 +98,7 @@ export function cancellation(elections: PartitionElections, at: PartitionAt): in
   return change(elections, at, { replicas, addingReplicas: [], removingReplicas: [] });
 }
 
-/** Begins a reassignment to a target whose brokers have been checked. */
+/** Starts a reassignment. The caller has validated the target brokers. */
 export function beginReassignment(
   elections: PartitionElections,
   at: PartitionAt,
@@ -108,7 +107,7 @@ export function beginReassignment(
   const original = originalOf(at.partition);
   const addingReplicas = target.filter((id) => !original.includes(id));
   const removingReplicas = original.filter((id) => !target.includes(id));
-  // The target first: its first replica is the preferred leader from now on.
+  // The target comes first, so that its first replica becomes the preferred leader.
   return change(elections, at, { replicas: [...target, ...removingReplicas], addingReplicas, removingReplicas });
 }
 
@@ -131,7 +130,7 @@ function reassignment(
   return beginReassignment(elections, at, target);
 }
 
-/** Brokers that get a replica must serve; those that have one may be away. */
+/** Brokers that get a new replica must be serving. Brokers that already have one may be down. */
 function checkTarget(image: MetadataImage, partition: PartitionImage, target: readonly number[]): void {
   const held = originalOf(partition);
   for (const id of target) {
@@ -153,7 +152,9 @@ function change(
   return elections.change(at, { assignment, ...electionFor(elections, at, assignment) });
 }
 
-/** The election that the new replicas need so that one of them is in the ISR; throws INVALID_REPLICA_ASSIGNMENT. */
+/**
+ * Returns the election, if any, needed to put one of the new replicas in the ISR. Throws INVALID_REPLICA_ASSIGNMENT.
+ */
 function electionFor(
   elections: PartitionElections,
   { topic, number, partition }: PartitionAt,
@@ -169,7 +170,7 @@ function electionFor(
   );
 }
 
-/** Whether a reassignment to this target is what is under way. */
+/** Whether a reassignment to this target is in progress. */
 export function isUnderWay(partition: PartitionImage, target: readonly number[]): boolean {
   return isReassigning(partition) && sameMembers(targetOf(partition), target);
 }

@@ -1,6 +1,6 @@
 /**
- * Which brokers get the replicas of new partitions, chosen or given by hand, and the records that say
- * so. The rules that both have to keep stand here and nowhere else.
+ * Assigns the replicas of new partitions, automatically or from a manual assignment, and builds their records. The
+ * validation rules for both cases are defined only here.
  *
  * Errors: INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT.
  */
@@ -19,9 +19,9 @@ export interface AssignmentRequest {
   readonly image: MetadataImage;
   readonly partitions: number;
   readonly replicationFactor: number;
-  /** Empty: choose. */
+  /** The manual assignment. If empty, replicas are placed automatically. */
   readonly byHand: readonly v1.ReplicaAssignment[];
-  /** Replica lists of the topic's partitions. */
+  /** Replica lists of the topic's existing partitions. */
   readonly existing: readonly (readonly number[])[];
   readonly random: Random;
 }
@@ -31,7 +31,7 @@ export function assignReplicas(request: AssignmentRequest): readonly (readonly n
   return request.byHand.length === 0 ? chooseReplicas(request) : checkByHand(request);
 }
 
-/** The records of new partitions, numbered from `first`: all who serve are in sync, the first of them leads. */
+/** Returns records for new partitions numbered from `first`. The serving replicas form the ISR, and the first leads. */
 export function partitionRecords(
   image: MetadataImage,
   topicId: string,
@@ -70,7 +70,7 @@ export function checkReplicationFactor(image: MetadataImage, replicationFactor: 
   }
 }
 
-/** As many replicas as a partition can have that all of them are in sync from the start. */
+/** Returns the highest replication factor at which all replicas of a new partition start in sync. */
 export function mostReplicas(image: MetadataImage): number {
   const serving = placeableBrokers(image).filter((broker) => broker.serving).length;
   return isReplicationServed(image) ? serving : Math.min(1, serving);
@@ -145,12 +145,12 @@ export function checkMayTakeReplicas(image: MetadataImage, id: number): BrokerIm
   return broker;
 }
 
-/** What a broker was started with is not known here. */
+/** Sees only dynamic configuration. The controller does not know a broker's static configuration. */
 function isCordoned(image: MetadataImage, id: number): boolean {
   return cordonedLogDirs(image, distantBroker(String(id))).includes(ALL_LOG_DIRS);
 }
 
-/** Where new replicas may be put, by id. */
+/** Returns the brokers that may take new replicas, sorted by id. */
 export function placeableBrokers(image: MetadataImage): PlacementBroker[] {
   return [...image.brokers.values()]
     .filter((broker) => !broker.decommissioning && !isCordoned(image, broker.id))

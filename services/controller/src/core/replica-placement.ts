@@ -1,22 +1,21 @@
 /**
- * Where the replicas of new partitions go. Greedy, one replica after another, each time to the
- * broker that is best by, in this order:
- *   1  it serves (fenced brokers are used only when those that serve are too few)
+ * Places the replicas of new partitions. The algorithm is greedy: each replica goes to the best broker by these
+ * criteria, in order:
+ *   1  the broker is serving (fenced brokers are used only if too few are serving)
  *   2  its machine has the fewest replicas of this partition
  *   3  its rack has the fewest replicas of this partition
  *   4  its rack has the fewest replicas per broker
  *   5  its machine has the fewest replicas per broker
  *   6  it has the fewest replicas
- *   7  chance
- * Among the chosen that serve, the one that leads least becomes preferred leader.
+ *   7  random choice
+ * Of the chosen brokers that are serving, the one with the fewest leaderships becomes the preferred leader.
  *
- * What follows from it (replica-placement.test.ts):
- *   RPL1  replicas of a partition are on different brokers, on different machines while there are enough, and on different
- *         racks while there are enough
- *   RPL2  with equally large machines and racks, or without any, brokers differ by at most one replica
- *   RPL3  the preferred leader serves
- * Brokers without a rack share one; those that have not named their machine are each alone on one. Chance mixes which
- * brokers share partitions, so that when one dies its load goes to many.
+ * Resulting properties (replica-placement.test.ts):
+ *   RPL1  replicas of a partition are on different brokers, and on different machines and racks if there are enough
+ *   RPL2  if machines and racks are equal in size, or not set, replica counts differ by at most one between brokers
+ *   RPL3  the preferred leader is serving
+ * Brokers without a rack count as one rack. A broker that reports no machine counts as its own machine. The random
+ * choice varies which brokers share partitions, so the load of a failed broker spreads over many others.
  */
 import { machineOf, present } from '@barnabas/common';
 import type { BrokerPlace, Random } from '@barnabas/common';
@@ -29,10 +28,10 @@ export interface PlacementBroker extends BrokerPlace {
 export interface PlacementRequest {
   readonly brokers: readonly PlacementBroker[];
   readonly partitions: number;
-  /** At most the number of brokers; at least one of them serves. */
+  /** At most the number of brokers, of which at least one must be serving. */
   readonly replicationFactor: number;
   readonly random: Random;
-  /** Replica lists that these brokers hold already and that count for evenness. */
+  /** Replica lists that these brokers already hold, which count toward balance. */
   readonly existing?: readonly (readonly number[])[];
 }
 
@@ -57,14 +56,14 @@ export function placeReplicas(request: PlacementRequest): number[][] {
 }
 
 export interface MoverOptions {
-  /** Those that may take replicas. */
+  /** The brokers that may take replicas. */
   readonly brokers: readonly PlacementBroker[];
-  /** The topic's replica lists, for evenness. */
+  /** The topic's replica lists, which count toward balance. */
   readonly existing: readonly (readonly number[])[];
   readonly random: Random;
 }
 
-/** Finds other places for replicas that must leave where they are, by the same order of preference. */
+/** Finds new brokers for replicas that must move, using the same criteria as placement. */
 export class ReplicaMover {
   readonly #candidates: readonly Candidate[];
 
@@ -73,10 +72,7 @@ export class ReplicaMover {
     for (const replicas of options.existing) countExisting(this.#candidates, replicas);
   }
 
-  /**
-   * The list with another broker that serves in the place of each that leaves; undefined if there are
-   * too few.
-   */
+  /** Returns the list with each leaving broker replaced by a serving one, or undefined if there are too few. */
   move(replicas: readonly number[], leaving: readonly number[]): readonly number[] | undefined {
     const moved = [...replicas];
     for (const [index, id] of replicas.entries()) {
@@ -106,7 +102,7 @@ function candidatesOf(brokers: readonly PlacementBroker[]): readonly Candidate[]
   });
 }
 
-/** One for each broker; those with the same key share it. */
+/** Returns the rack or machine of each broker. Brokers with the same key share one object. */
 function homesOf(brokers: readonly PlacementBroker[], keyOf: (broker: PlacementBroker) => string): readonly Home[] {
   const homes = new Map<string, Home>();
   return brokers.map((broker) => {
@@ -151,7 +147,7 @@ function placePartition(candidates: readonly Candidate[], { replicationFactor, r
   return [leader.id, ...chosen.filter((candidate) => candidate !== leader).map(({ id }) => id)];
 }
 
-/** Smaller is better, first number first. */
+/** Ranks compare lexicographically, and lower is better. */
 function rankFor(candidate: Candidate, chosen: readonly Candidate[]): readonly number[] {
   const { serving, rackHome, machineHome, replicas } = candidate;
   const onMachine = chosen.filter((other) => other.machineHome === machineHome).length;
@@ -160,7 +156,7 @@ function rankFor(candidate: Candidate, chosen: readonly Candidate[]): readonly n
   return [serving ? 0 : 1, onMachine, inRack, share(rackHome), share(machineHome), replicas];
 }
 
-/** The candidate of the smallest rank; chance decides among equals. */
+/** Returns the candidate with the lowest rank, breaking ties randomly. */
 function pick(
   candidates: readonly Candidate[],
   rankOf: (candidate: Candidate) => readonly number[],

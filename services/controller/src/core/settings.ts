@@ -1,7 +1,7 @@
-/** What the operator has set, as far as decisions depend on it. */
+/** The operator's settings that affect controller decisions. */
 import type { ConfigResource, ConfiguredBroker, GroupLimits } from '@barnabas/metadata';
 
-/** A topic that a client asks for, with what the cluster's defaults have added. */
+/** A topic creation request, with the cluster's defaults filled in. */
 export interface TopicRequest {
   readonly topic: string;
   readonly numPartitions: number;
@@ -9,13 +9,13 @@ export interface TopicRequest {
   readonly configs: Readonly<Record<string, string>>;
 }
 
-/** Keys of one resource that a client changes; undefined: back to the default. */
+/** The keys that a client changes on one resource. An undefined value reverts the key to its default. */
 export interface ConfigChange {
   readonly resource: ConfigResource;
   readonly configs: Readonly<Record<string, string | undefined>>;
 }
 
-/** The operator's own rules. Each throws POLICY_VIOLATION for what it does not allow. */
+/** Custom policies. Each method throws POLICY_VIOLATION to reject a request. */
 export interface Policies {
   createTopic(request: TopicRequest): void;
   alterConfig(change: ConfigChange): void;
@@ -23,7 +23,7 @@ export interface Policies {
 
 export interface ControllerSettings {
   readonly policies?: Policies;
-  /** num.partitions: of topics created without a count. */
+  /** num.partitions: the default partition count of new topics. */
   readonly numPartitions: number;
   /** default.replication.factor. */
   readonly defaultReplicationFactor: number;
@@ -39,7 +39,7 @@ export interface ControllerSettings {
   readonly leaderImbalanceCheckMs: number;
   /** leader.imbalance.per.broker.percentage. */
   readonly leaderImbalancePercentage: number;
-  /** What may be set for one consumer group. */
+  /** Limits on per-group configuration. */
   readonly groupLimits: GroupLimits;
   /** The controller's own defaults for topics; only min.insync.replicas and unclean.leader.election.enable matter here. */
   readonly defaults: ConfiguredBroker;

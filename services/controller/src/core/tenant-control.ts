@@ -1,9 +1,9 @@
 /**
- * Tenants: what may be set for one, and how much its topics may grow. packages/metadata/src/tenants.ts says what follows
- * from the settings.
+ * Validates tenant settings and enforces their topic and partition limits. packages/metadata/src/tenants.ts describes
+ * the effects of the settings.
  *
- * Errors: INVALID_CONFIG (a prefix that overlaps another tenant's, a user of another tenant), POLICY_VIOLATION (max.topics,
- * max.partitions).
+ * Errors: INVALID_CONFIG (the prefix overlaps another tenant's, or a user belongs to another tenant), POLICY_VIOLATION
+ * (max.topics, max.partitions).
  */
 import { Tenants, tenantOf } from '@barnabas/metadata';
 import type { MetadataImage, Tenant } from '@barnabas/metadata';
@@ -11,7 +11,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { TenantUsage } from './tenant-usage.js';
 
-/** Throws what speaks against a tenant as it is to be. Without entries it goes. */
+/** Throws if the proposed configuration of a tenant is invalid. Empty `entries` delete the tenant. */
 export function checkTenant(
   { configs }: Pick<MetadataImage, 'configs'>,
   name: string,
@@ -32,7 +32,7 @@ export function checkTenant(
   }
 }
 
-/** Throws POLICY_VIOLATION where the topic's tenant would have more than it may. */
+/** Throws POLICY_VIOLATION if the topic's tenant would exceed its limits. */
 export function checkGrowth(
   image: MetadataImage,
   topic: string,
@@ -60,7 +60,7 @@ function refuseAbove(
   );
 }
 
-/** What a tenant has. */
+/** Counts a tenant's topics and partitions. */
 function sizeOf(
   { topics }: MetadataImage,
   { prefix }: Tenant,

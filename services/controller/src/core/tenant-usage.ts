@@ -1,6 +1,6 @@
 /**
- * What tenants store, write and read, as leaders tell it with their heartbeats. Not replicated: a new active controller
- * knows it once each broker has been heard from.
+ * Tracks each tenant's stored bytes and write and read rates, as reported in the heartbeats of partition leaders. This
+ * state is not replicated: a new active controller rebuilds it from the next heartbeats.
  */
 import { Tenants } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -11,18 +11,18 @@ export type Usage = Omit<internal.TenantUsage, 'name'>;
 export class TenantUsage {
   readonly #byBroker = new Map<number, ReadonlyMap<string, Usage>>();
 
-  /** Replaces what the broker said before. */
+  /** Replaces the broker's previous report. */
   heard(brokerId: number, tenants: readonly internal.TenantUsage[]): void {
     if (tenants.length === 0) this.#byBroker.delete(brokerId);
     else this.#byBroker.set(brokerId, new Map(tenants.map(({ name, ...usage }) => [name, usage])));
   }
 
-  /** What was said to a former leader is old. */
+  /** Discards all reports, which are stale after a controller failover. */
   forget(): void {
     this.#byBroker.clear();
   }
 
-  /** At all brokers that serve: others lead nothing, and their partitions are counted where they are led now. */
+  /** Sums usage over unfenced brokers. A fenced broker's partitions are counted by their new leaders. */
   of({ brokers }: Pick<MetadataImage, 'brokers'>, tenant: string): Usage {
     const sum = { storedBytes: 0, writeRate: 0, readRate: 0 };
     for (const [id, usages] of this.#byBroker) {
@@ -35,7 +35,7 @@ export class TenantUsage {
     return sum;
   }
 
-  /** Those that store as much as max.stored.bytes, or more. */
+  /** Returns the tenants that have reached max.stored.bytes. */
   full(image: Pick<MetadataImage, 'brokers' | 'configs'>): string[] {
     return Tenants.of(image.configs).all.flatMap(({ name, settings }) => {
       const limit = settings['max.stored.bytes'];

@@ -1,7 +1,7 @@
 /**
- * The controller's state: the committed image and, on the active controller, the images that follow
- * from decisions on their way through Raft. Decisions see the newest; followers and readers see the
- * committed one. Images are immutable, so keeping several costs little and taking back is dropping.
+ * The controller's state: the committed image and, on the active controller, the staged images of decisions that Raft
+ * has not yet committed. Decisions see the latest image. Followers and readers see the committed one. Images are
+ * immutable, so keeping several is cheap and a rollback just drops the staged ones.
  *
  * Invariants:
  *   TI1  the committed image changes only by batches that Raft has committed, in order
@@ -14,13 +14,13 @@ import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { Unit } from './decision.js';
 
-/** Records that are one entry of the Raft log. */
+/** The records of one Raft log entry. */
 export type Batch = Readonly<internal.MetadataRecordBatch>;
 
 export interface CommittedBatch {
   readonly batch: Batch;
   readonly changes: ImageChanges;
-  /** After it. */
+  /** The image after the batch. */
   readonly image: MetadataImage;
 }
 
@@ -32,12 +32,12 @@ export class Timeline {
     return this.#committed;
   }
 
-  /** What decisions are made on. */
+  /** The newest image, including staged batches. Decisions are based on it. */
   get latest(): MetadataImage {
     return this.#staged.at(-1)?.image ?? this.#committed;
   }
 
-  /** Makes the records the newest state, to be committed or dropped. */
+  /** Applies the records to the latest image. The batch is later committed or dropped. */
   stage(records: Unit, term: number): Batch {
     const baseOffset = this.latest.offset;
     const batch = { baseOffset, records: [...records], endOffset: baseOffset + records.length, term };
@@ -45,14 +45,14 @@ export class Timeline {
     return batch;
   }
 
-  /** The oldest staged batch has been committed. */
+  /** Marks the oldest staged batch as committed. */
   commitStaged(): CommittedBatch {
     const next = present(this.#staged.shift(), 'a staged batch');
     this.#committed = next.image;
     return next;
   }
 
-  /** A batch that another controller staged, or this one in an earlier term, has been committed. */
+  /** Applies a committed batch that was staged by another controller, or by this one in an earlier term. */
   commit(batch: Batch): CommittedBatch {
     assert(this.#staged.length === 0, 'staged batches are dropped before others are committed');
     const next = replay(this.#committed, batch);
@@ -60,12 +60,12 @@ export class Timeline {
     return next;
   }
 
-  /** Forgets what has not been committed. */
+  /** Discards all uncommitted batches. */
   dropStaged(): void {
     this.#staged.length = 0;
   }
 
-  /** Replaces everything by a snapshot. */
+  /** Replaces all state with a snapshot. */
   restore(image: MetadataImage): void {
     this.#staged.length = 0;
     this.#committed = image;

@@ -1,13 +1,12 @@
 /**
- * Topics: creation, deletion, more partitions. Each topic of a request stands or falls alone.
+ * Creates and deletes topics and adds partitions. Each topic in a request succeeds or fails independently.
  *
- * Internal topics are made when a broker needs them (createInternalTopic). Clients may neither make nor
- * delete them, nor add partitions: what is kept in them is found by the count of partitions.
+ * Internal topics are created when a broker needs them (createInternalTopic). Clients cannot create or delete them.
+ * They cannot add partitions either, because the partition count determines where each key is stored.
  *
- * Errors, each for its topic: INVALID_TOPIC_EXCEPTION (illegal name, one that collides with another
- * topic's, or an internal topic's), INVALID_REQUEST (a name twice; counts together with assignments),
- * TOPIC_ALREADY_EXISTS, INVALID_PARTITIONS, POLICY_VIOLATION (too many new partitions in one request, the
- * operator's policy, or a limit of the topic's tenant),
+ * Errors per topic: INVALID_TOPIC_EXCEPTION (the name is illegal, collides with another topic's, or is internal),
+ * INVALID_REQUEST (duplicate name; both counts and assignments given), TOPIC_ALREADY_EXISTS, INVALID_PARTITIONS,
+ * POLICY_VIOLATION (too many new partitions in one request, a custom policy, or a tenant limit),
  * INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT, INVALID_CONFIG, UNKNOWN_TOPIC_OR_PARTITION,
  * TOPIC_DELETION_DISABLED.
  */
@@ -50,7 +49,7 @@ export class TopicControl {
     return answer(results.map((result) => ({ ...result, topicId: '' })));
   }
 
-  /** Topics that a client has asked about, with the cluster's defaults. One that exists by now is no error. */
+  /** Auto-creates topics that a client requested, with the cluster's defaults. An existing topic is not an error. */
   autoCreateTopics(image: MetadataImage, names: readonly string[]): Decision<v1.CreateTopicsResult[]> {
     const plan = new Plan(image);
     const budget = new PartitionBudget();
@@ -69,9 +68,9 @@ export class TopicControl {
   }
 
   /**
-   * A topic for which some broker has found a need, with as many of the replicas that it asks for as there
-   * are brokers that serve: a group must not wait for a third broker in a cluster that has two. It does wait for
-   * as many as default.replication.factor: a cluster that has just begun to start would make it with one.
+   * Creates an internal topic that a broker needs. The requested replication factor is capped at the number of serving
+   * brokers, so that a group does not wait for a third broker in a cluster of two. The cap is never below
+   * default.replication.factor; otherwise a cluster that is still starting would create the topic with one replica.
    */
   createInternalTopic(
     image: MetadataImage,
@@ -86,7 +85,7 @@ export class TopicControl {
       const replicas = Math.min(replicationFactor, most);
       const topic = { name, partitions, replicationFactor: replicas, assignments: [], configs: { ...configs } };
       const minInSync = Number(configs['min.insync.replicas'] ?? 0);
-      // One of them may be down.
+      // Tolerate the failure of one replica.
       if (minInSync >= replicas) topic.configs['min.insync.replicas'] = String(Math.max(1, replicas - 1));
       const result = this.#create(plan, topic, new PartitionBudget(), false);
       return plan.decide({ result, created: true });
@@ -194,7 +193,7 @@ export class TopicControl {
         `${added} partitions are added to topic ${name}, but replicas are assigned for ${assignments.length}`,
       );
     }
-    // As they will be when reassignments under way are over: what is on its way out counts for nothing.
+    // Use the targets of ongoing reassignments, so that replicas being removed do not count.
     const existing = topic.partitions.map(targetOf);
     const replicationFactor = existing[0]?.length ?? this.settings.defaultReplicationFactor;
     const { image } = plan;
@@ -221,11 +220,11 @@ export class TopicControl {
 
 export interface InternalTopicResult {
   readonly result: v1.CreateTopicsResult;
-  /** For this request, and not before. */
+  /** True if this request created the topic, false if it already existed. */
   readonly created: boolean;
 }
 
-/** Counts what one request creates. */
+/** Limits the number of partitions that one request creates. */
 class PartitionBudget {
   #left = MAX_NEW_PARTITIONS_PER_REQUEST;
 

@@ -1,15 +1,15 @@
-/** What a topic's configuration demands of elections and of its ISRs, as far as the metadata log and the controller know it. */
+/** The topic settings that govern elections and ISRs, resolved from the metadata log and the controller's defaults. */
 import { configuredBroker, dynamicBrokerConfig, effectiveTopicValue } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage } from '@barnabas/metadata';
 
 export interface PartitionRules {
-  /** min.insync.replicas of a partition with so many replicas: never more than there are. */
+  /** Returns min.insync.replicas, capped at the partition's replica count. */
   minIsr(replicas: number): number;
   /** unclean.leader.election.enable. */
   isUncleanAllowed(): boolean;
 }
 
-/** Of one topic; each value is looked up when it is first needed. */
+/** The rules of one topic. Each value is looked up lazily. */
 export class TopicRules implements PartitionRules {
   #minIsr: number | undefined;
   #unclean: boolean | undefined;
@@ -31,15 +31,15 @@ export class TopicRules implements PartitionRules {
   }
 
   /**
-   * Whether a crash of this broker can cost what it had acknowledged: flush.messages is not 1 for it.
-   * The value is that of now; a topic that was flushed lazily until a moment ago counts as synced.
+   * Whether this broker can lose acknowledged writes in a crash, which is the case unless flush.messages is 1. Uses the
+   * current value, so a topic that was flushed lazily until a moment ago counts as synced.
    */
   mayLoseWrites(broker: ConfiguredBroker): boolean {
     return effectiveTopicValue(this.image, this.topic, 'flush.messages', broker) !== 1;
   }
 }
 
-/** A broker with what it said of its own configuration when it registered. */
+/** Returns the configuration that the broker reported when it registered. */
 export function configuredAsRegistered({ id, flushIntervalMessages }: BrokerImage): ConfiguredBroker {
   const given = dynamicBrokerConfig.parse({ 'log.flush.interval.messages': String(flushIntervalMessages) });
   return configuredBroker(id, dynamicBrokerConfig.entries(given));

@@ -1,10 +1,13 @@
 /**
- * barnabas.v1.AdminService on a controller: what brokers and gateways pass on. NOT_CONTROLLER, with
- * the active controller in the message, when this one is not active; other errors: core/topic-control.ts,
- * core/config-control.ts, core/reassignment-control.ts, core/election-control.ts,
- * core/decommission-control.ts, core/feature-control.ts and quorum-service.ts; UNSUPPORTED_VERSION for
- * what only brokers know. A controller tells configurations as far as the metadata log knows them,
- * and what it tells is linearizable: behind a read barrier of Raft (docs/protocols/metadata.md, section 4).
+ * barnabas.v1.AdminService on a controller, which handles the requests that brokers and gateways forward.
+ *
+ * An inactive controller returns NOT_CONTROLLER and names the active one in the message. Methods that only brokers can
+ * serve return UNSUPPORTED_VERSION. For other errors, see core/topic-control.ts, core/config-control.ts,
+ * core/reassignment-control.ts, core/election-control.ts, core/decommission-control.ts, core/feature-control.ts and
+ * quorum-service.ts.
+ *
+ * A controller describes only the configuration in the metadata log. Reads are linearizable, because they wait for a
+ * Raft read barrier (docs/protocols/metadata.md, section 4).
  */
 import {
   describeBrokerConfig,
@@ -40,7 +43,7 @@ import { quorumHandlers } from './quorum-service.js';
 
 type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
 
-/** `connector`: to ask the other controllers what they support. */
+/** `connector` is used to query the other controllers for their supported features. */
 export function adminService(runtime: ControllerRuntime, connector: Connector): ServiceRegistration {
   const { defaults } = runtime.settings;
   const offset = () => ({ metadataOffset: runtime.timeline.committed.offset });

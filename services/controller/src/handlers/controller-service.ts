@@ -1,11 +1,14 @@
 /**
  * barnabas.internal.v1.ControllerService.
  *
- * All but FollowMetadata and DescribeQuorum answer NOT_CONTROLLER, with the active controller in the
- * message, when this one is not active. Other errors: core/cluster-control.ts for RegisterBroker,
- * BrokerHeartbeat and WatchBroker, core/producer-id-control.ts for AllocateProducerIds, core/topic-control.ts for
- * AutoCreateTopics and CreateInternalTopic (each topic's own), core/isr-control.ts for AlterPartition (each partition's own) and
- * ReportOfflineReplicas, core/gateway-leases.ts for GatewayHeartbeat, runtime/metadata-feeds.ts for FollowMetadata.
+ * On an inactive controller, every method except FollowMetadata and DescribeQuorum returns NOT_CONTROLLER and names the
+ * active controller in the message. Other errors are documented in:
+ *   core/cluster-control.ts       RegisterBroker, BrokerHeartbeat, WatchBroker
+ *   core/producer-id-control.ts   AllocateProducerIds
+ *   core/topic-control.ts         AutoCreateTopics, CreateInternalTopic (per topic)
+ *   core/isr-control.ts           AlterPartition (per partition), ReportOfflineReplicas
+ *   core/gateway-leases.ts        GatewayHeartbeat
+ *   runtime/metadata-feeds.ts     FollowMetadata
  */
 import { announcedFeatures } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
@@ -83,7 +86,7 @@ async function brokerHeartbeat(
   const now = runtime.now();
   const image = runtime.timeline.latest;
   const broker = runtime.cluster.registered(image, request.brokerId, request.brokerEpoch);
-  // Counts from its arrival, however long the answer takes.
+  // The heartbeat counts from its arrival, however long the response takes.
   runtime.sessions.heard(broker, request.metadataOffset, now);
   runtime.tenants.heard(broker.id, request.tenants?.usages ?? []);
   runtime.full.heard(broker.id, request.fullReplicas?.topics ?? []);

@@ -1,9 +1,9 @@
-/** How long a request may take: as it says itself, and no longer than its caller waits. */
+/** Computes a request's timeout: the value in the request, capped by the caller's deadline. */
 import type { CallContext } from '@barnabas/rpc';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
-/** `requestedMs`: 0 where the request does not say. */
+/** `requestedMs` is 0 if the request has no timeout. */
 export function timeoutOf(context: CallContext, requestedMs = 0): number {
   const asked = requestedMs > 0 ? requestedMs : DEFAULT_TIMEOUT_MS;
   return Math.min(asked, context.timeoutMs ?? asked);

@@ -1,13 +1,12 @@
 /**
- * The part of barnabas.v1.AdminService on a controller that is about the quorum itself. Only its leader
- * answers: others refuse with NOT_CONTROLLER, with the leader in the message.
+ * The quorum methods of barnabas.v1.AdminService on a controller. Only the leader serves them. Other controllers return
+ * NOT_CONTROLLER and name the leader in the message.
  *
- * DescribeQuorum            the leader's view, behind a read barrier: one that has been deposed does not
- *                           answer as if it led still
- * AddVoter                  DUPLICATE_VOTER, VOTER_NOT_FOUND (no such observer), INVALID_REQUEST (another
- *                           change is under way, a bad address), REQUEST_TIMED_OUT
- * RemoveVoter               VOTER_NOT_FOUND, INVALID_REQUEST (the last one), REQUEST_TIMED_OUT
- * TransferQuorumLeadership  VOTER_NOT_FOUND, INVALID_REQUEST (no other voter), REQUEST_TIMED_OUT
+ *   DescribeQuorum            returns the leader's view after a read barrier, so a deposed leader cannot respond
+ *   AddVoter                  DUPLICATE_VOTER, VOTER_NOT_FOUND (no such observer), INVALID_REQUEST (another change is
+ *                             in progress, invalid address), REQUEST_TIMED_OUT
+ *   RemoveVoter               VOTER_NOT_FOUND, INVALID_REQUEST (last voter), REQUEST_TIMED_OUT
+ *   TransferQuorumLeadership  VOTER_NOT_FOUND, INVALID_REQUEST (no other voter), REQUEST_TIMED_OUT
  */
 import { formatAddress, parseAddress } from '@barnabas/common/config';
 import { BarnabasError } from '@barnabas/protocol';
@@ -17,7 +16,7 @@ import type { CallContext } from '@barnabas/rpc';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { timeoutOf } from './deadline.js';
 
-/** -1 in TransferQuorumLeadership. */
+/** The target in TransferQuorumLeadership that means any voter. */
 const ANY_VOTER = -1;
 
 export function quorumHandlers(runtime: ControllerRuntime) {
@@ -80,7 +79,7 @@ function keyOf({ id, directoryId }: { readonly id: number; readonly directoryId:
   return directoryId === '' ? { id } : { id, directoryId };
 }
 
-/** Undefined: where the observer says itself. */
+/** Returns undefined if the request has no address. The observer's own address is used then. */
 function endpointOf({ host, port }: v1.AddVoterRequest): string | undefined {
   if (host === '' && port === 0) return undefined;
   const endpoint = formatAddress({ host, port });

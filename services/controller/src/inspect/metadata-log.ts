@@ -1,9 +1,9 @@
 /**
- * A controller's metadata log as it lies on disk, while the controller is stopped: entry by entry with its records, or
- * the image that they make. Works on a private picture of the files.
+ * Reads the metadata log of a stopped controller from disk, either as entries with their records or as the resulting
+ * image. Works on a private copy of the files.
  *
- * The disk does not say which of the last entries were committed: an entry of a controller that was cut off from the
- * others may be one that the cluster never had.
+ * The disk does not record which of the last entries were committed. A controller that was partitioned from the others
+ * may hold entries that the cluster never committed.
  */
 import { MetadataDelta, SnapshotLoader, emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -23,21 +23,21 @@ export type DumpedMetadata =
       readonly kind: 'entry';
       readonly index: number;
       readonly term: number;
-      /** `command`, `noop` for the first of a leader, or how the quorum's members change. */
+      /** `command`, `noop` for a leader's first entry, or the kind of membership change. */
       readonly change: string;
       readonly records: number;
-      /** Who votes from here on, where that changes. */
+      /** The voters from this entry on, if it changes them. */
       readonly voters?: readonly string[];
     }
-  /** `offset` is undefined within a snapshot, whose records have none of their own. */
+  /** `offset` is undefined for snapshot records, which have no offsets. */
   | { readonly kind: 'record'; readonly offset: number | undefined; readonly record: ShownRecord }
   | { readonly kind: 'unreadable'; readonly offset: number | undefined; readonly why: string }
-  /** The last entry, of which a crash has left a part: it was never acknowledged. */
+  /** A last entry that was partially written before a crash. It was never acknowledged. */
   | { readonly kind: 'unfinished'; readonly index: number }
   /** `index` is undefined for the snapshot. */
   | { readonly kind: 'corrupt'; readonly index: number | undefined; readonly why: string };
 
-/** All that is there, the snapshot first. Nothing for a directory that holds no metadata log. */
+/** Yields the snapshot and then every entry. Yields nothing if the directory has no metadata log. */
 export async function* dumpMetadataLog(
   factory: StoreFactory,
   directory: string,
@@ -112,20 +112,20 @@ function votersOf({ voters }: Extract<StoredPart, { kind: 'snapshot' }>['configu
   return voters.map(({ id, endpoint, directoryId }) => `${id}@${endpoint}:${directoryId}`);
 }
 
-/** What a stopped controller knows. */
+/** The metadata stored by a stopped controller. */
 export interface StoredMetadata extends Identity {
   readonly image: MetadataImage;
-  /** Last entry that the snapshot contains, and that the image does. */
+  /** Index of the last entry in the snapshot. `lastIndex` is that of the last entry in the image. */
   readonly snapshotIndex: number;
   readonly lastIndex: number;
   readonly voters: readonly string[];
-  /** Why the image ends before the log does. */
+  /** The reason, if the image stops short of the end of the log. */
   readonly problem: string | undefined;
 }
 
 /**
- * The image up to the first entry that is damaged. Undefined for a directory that holds no metadata log; rejects with
- * KAFKA_STORAGE_ERROR where not even the snapshot can be read.
+ * Builds the image up to the first damaged entry. Returns undefined if the directory has no metadata log. Rejects with
+ * KAFKA_STORAGE_ERROR if the snapshot is unreadable.
  */
 export async function readStoredMetadata(
   factory: StoreFactory,

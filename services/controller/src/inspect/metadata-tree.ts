@@ -1,10 +1,10 @@
 /**
- * The metadata image as a tree of directories and files, for people who walk through it. Names follow those of Kafka's
- * metadata shell. Directories are made when they are first read. No secret is in it.
+ * Presents the metadata image as a browsable tree of directories and files, named as in Kafka's metadata shell.
+ * Directories are built lazily. The tree contains no secrets.
  *
- *   /image/topics/byName/NAME/0     the state of a partition; id and name beside it
- *   /image/configs/TYPE/NAME/KEY    what is set
- *   /local                          this controller, and how far its log goes
+ *   /image/topics/byName/NAME/0     the state of a partition; `id` and `name` are in the same directory
+ *   /image/configs/TYPE/NAME/KEY    a configured value
+ *   /local                          this controller's identity and log position
  */
 import type { ConfigResource, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { AccessRules, delegationTokenOf } from '@barnabas/metadata/acls';
@@ -13,13 +13,13 @@ import { shownConfigValue } from './shown-record.js';
 
 export interface MetadataFile {
   readonly kind: 'file';
-  /** As JSON takes it. */
+  /** A JSON-serializable value. */
   readonly value: unknown;
 }
 
 export interface MetadataDirectory {
   readonly kind: 'directory';
-  /** Sorted. */
+  /** Sorted by name. */
   readonly children: ReadonlyMap<string, MetadataNode>;
 }
 
@@ -27,7 +27,7 @@ export type MetadataNode = MetadataFile | MetadataDirectory;
 
 type Entries = Iterable<readonly [name: string, node: MetadataNode]>;
 
-/** Of a configuration that holds for all brokers. */
+/** The name shown for the default configuration of all brokers. */
 const DEFAULT = '<default>';
 
 export function metadataTree(stored: StoredMetadata): MetadataDirectory {
@@ -102,7 +102,7 @@ function brokerTree({ brokers }: MetadataImage): MetadataDirectory {
   });
 }
 
-/** All rules of a resource in one file: `TOPIC/clicks`. */
+/** One file holds all ACLs of a resource, for example `TOPIC/clicks`. */
 function aclTree({ configs }: MetadataImage): MetadataDirectory {
   const { all } = new AccessRules(configs.of({ type: 'acl', name: '' }));
   const types = new Set(all.map(({ resourceType }) => resourceType));
@@ -129,7 +129,7 @@ function configTree(
   });
 }
 
-/** `users/alice/clients/c1` as one name. */
+/** Flattens a quota path such as `users/alice/clients/c1` into one name. */
 function quotaName(path: string): string {
   return path.replaceAll(/(users|clients|ips)\/([^/]+)\/?/g, ',$1=$2').slice(1);
 }
@@ -159,12 +159,12 @@ function directory(entries: () => Entries): MetadataDirectory {
   };
 }
 
-/** Names of users and groups may have what parts a path, or be what means another directory. */
+/** Escapes a name, since user and group names may contain `/` or be `.` or `..`. */
 function segment(name: string): string {
   return /^\.{1,2}$/.test(name) ? name.replaceAll('.', '%2E') : name.replaceAll('%', '%25').replaceAll('/', '%2F');
 }
 
-/** Numbers by their value, and before other names. */
+/** Sorts numbers numerically, and before other names. */
 function order(one: string, other: string): number {
   const [a, b] = [one, other].map((name) => (/^\d+$/.test(name) ? Number(name) : Infinity)) as [number, number];
   if (a !== b) return a - b;

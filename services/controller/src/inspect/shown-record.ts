@@ -1,4 +1,4 @@
-/** Records of the metadata log for people: `{type, data}` as JSON takes it, enumerations by name, secrets left out. */
+/** Formats metadata records for display as JSON-serializable `{type, data}`, with enums by name and secrets hidden. */
 import { configResourceOf, isSecretConfig } from '@barnabas/metadata';
 import type { ConfigResource } from '@barnabas/metadata';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
@@ -29,7 +29,7 @@ export function shownConfigValue(kind: ConfigResource['type'], key: string, valu
 
 function shownConfig(config: internal.ConfigRecord): object {
   const { value } = config;
-  // Of a kind that is not known, nothing can be said of its keys.
+  // For an unknown resource type, any key might be secret.
   const kind = internal.ConfigRecordResourceType[config.resourceType];
   const shown =
     value === undefined || kind === undefined

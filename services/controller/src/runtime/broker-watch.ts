@@ -16,7 +16,7 @@ import type { ResponseStream } from '@barnabas/rpc';
 
 export interface BrokerWatchOptions {
   readonly timers: Timers;
-  /** Without it no broker counts as gone. */
+  /** Without a probe, no broker is ever considered gone. */
   readonly probe: PortProbe | undefined;
   readonly onGone: (broker: BrokerImage) => void;
 }

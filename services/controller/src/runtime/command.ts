@@ -1,26 +1,26 @@
-/** Batches as commands of the Raft log, and images as its snapshots. */
+/** Encodes batches as Raft commands and images as Raft snapshots. */
 import { internal } from '@barnabas/protocol';
 import { estimatedRecordBytes, snapshotChunks } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Batch, Unit } from '../core/index.js';
 
-/** Records of one command, unless a single unit has more. */
+/** Maximum records per command, unless a single unit has more. */
 const MAX_RECORDS_PER_COMMAND = 5_000;
-/** Of records in one command, about, unless a single unit has more: half of what Raft takes (maxCommandBytes). */
+/** Approximate maximum bytes per command, unless a single unit is larger. Half of Raft's maxCommandBytes. */
 const MAX_BYTES_PER_COMMAND = 1024 * 1024;
-/** Small enough that a node restores it piece by piece without a long turn. */
+/** Small enough that restoring one piece does not block the event loop for long. */
 const SNAPSHOT_PIECE_BYTES = 128 * 1024;
 
 export function encodeCommand(batch: Batch): Uint8Array {
   return internal.MetadataRecordBatch.encode(batch).finish();
 }
 
-/** Nothing of the result refers to `command`. */
+/** The result holds no reference to `command`. */
 export function decodeCommand(command: Uint8Array): Batch {
   return internal.MetadataRecordBatch.decode(command);
 }
 
-/** Puts units together into commands: as few as possible, none too large, no unit divided. */
+/** Packs units into as few commands as the limits allow, without splitting a unit. */
 export function packUnits(units: readonly Unit[]): Unit[] {
   const commands: Unit[] = [];
   let current: Unit[number][] = [];
@@ -34,7 +34,7 @@ export function packUnits(units: readonly Unit[]): Unit[] {
       bytes = 0;
     }
     bytes += more;
-    // Not by spreading: a unit may have more records than a call may have arguments.
+    // Avoid spread syntax: a unit may have more records than the argument limit of a call.
     for (const record of unit) current.push(record);
   }
   if (current.length > 0) commands.push(current);

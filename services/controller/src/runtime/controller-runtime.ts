@@ -1,11 +1,11 @@
 /**
- * The controller between its core and Raft: applies what is committed, decides while it leads, serves
- * followers either way. The state machine of the Raft node.
+ * Connects the controller's core to Raft, as the Raft node's state machine. It applies committed entries, makes
+ * decisions while it is the leader, and serves metadata followers in any role.
  *
  * Invariants:
  *   CR1  the timeline's committed image is the same, offset for offset, on all controllers
  *   CR2  decisions are made only between onLeadership(term) and onLeadership(undefined)
- *   CR3  a fault (`onFault`) ends the role; nothing is decided or answered with success after it
+ *   CR3  a fault (`onFault`) ends the role; no decision is made and no request succeeds after it
  */
 import { deferred } from '@barnabas/common';
 import type { Logger, Random } from '@barnabas/common';
@@ -43,16 +43,16 @@ import { WriteQueue } from './write-queue.js';
 
 export interface ControllerRuntimeOptions {
   readonly settings: ControllerSettings;
-  /** Users that a new cluster begins with, if this controller is the first to lead it. */
+  /** The initial users of a new cluster, created if this controller is its first leader. */
   readonly firstUsers?: readonly FirstUser[] | undefined;
   readonly environment: Environment;
   readonly onFault: (fault: Error) => void;
 }
 
-/** What a new leader does before anything else must not wait behind a caller's deadline. */
+/** The controller's own work, such as a new leader's first decisions, must not time out. */
 const NO_DEADLINE_MS = Number.MAX_SAFE_INTEGER;
 const ENDPOINT_TIMEOUT_MS = 30_000;
-/** In one line of the log. */
+/** Maximum partitions listed in one log message. */
 const NAMED_PARTITIONS = 10;
 
 export class ControllerRuntime implements StateMachine {
@@ -73,9 +73,9 @@ export class ControllerRuntime implements StateMachine {
   readonly #logger: Logger;
   readonly #active = deferred<void>();
   #raft: RaftNode | undefined;
-  /** What a new cluster is to be called. */
+  /** The id to give a new cluster. */
   #clusterId = '';
-  /** Where the other controllers reach this one. */
+  /** The address at which the other controllers reach this one. */
   #endpoint: string | undefined;
 
   constructor(private readonly options: ControllerRuntimeOptions) {
@@ -112,7 +112,7 @@ export class ControllerRuntime implements StateMachine {
     });
   }
 
-  /** To be called once, before Raft tells of leadership. */
+  /** Must be called once, before Raft reports leadership. */
   attach(raft: RaftNode, { clusterId, endpoint }: { readonly clusterId: string; readonly endpoint?: string }): void {
     this.#raft = raft;
     this.#clusterId = clusterId;
@@ -124,7 +124,7 @@ export class ControllerRuntime implements StateMachine {
     return this.#active.promise;
   }
 
-  /** This controller decides. */
+  /** Whether this is the active controller. */
   get isActive(): boolean {
     return this.#queue.term !== undefined;
   }
@@ -159,14 +159,14 @@ export class ControllerRuntime implements StateMachine {
     return this.#queue.submit(decide, timeoutMs);
   }
 
-  /** Throws NOT_CONTROLLER unless this controller decides. */
+  /** Throws NOT_CONTROLLER unless this is the active controller. */
   checkActive(): void {
     if (!this.isActive) throw this.notController();
   }
 
   /**
-   * What is committed, nothing that was acknowledged before the call left out: a linearizable read. A
-   * controller that was unseated and does not know it yet cannot answer. Throws NOT_CONTROLLER.
+   * A linearizable read: returns a committed image that includes everything acknowledged before the call. A deposed
+   * leader cannot complete the read, even if it has not noticed yet. Throws NOT_CONTROLLER.
    */
   async readCommitted(): Promise<MetadataImage> {
     this.checkActive();
@@ -184,12 +184,12 @@ export class ControllerRuntime implements StateMachine {
     return new BarnabasError('NOT_CONTROLLER', text, { leaderId: leader?.id, endpoint: leader?.endpoint });
   }
 
-  /** A broker has been heard from, or may have become due. */
+  /** Arms the session timer. Called after a heartbeat, or when a session may have become due. */
   watchSessions(): void {
     this.#watch.arm();
   }
 
-  // From here on: called by Raft.
+  // The following methods are called by Raft.
 
   apply(entries: readonly AppliedEntry[]): void {
     for (const { command, term } of entries) {
@@ -244,7 +244,7 @@ export class ControllerRuntime implements StateMachine {
     this.feeds.announceQuorum();
   }
 
-  /** Ends everything that may still call back. */
+  /** Stops everything that could still invoke a callback. */
   stop(): void {
     this.brokerWatch.stop();
     this.#watch.stop();
@@ -259,7 +259,7 @@ export class ControllerRuntime implements StateMachine {
     this.tenants.forget();
     this.full.forget();
     const clusterId = this.#clusterId;
-    // In this order, before the first request of a client: the queue was empty.
+    // The queue is empty, so these run in order and before any client request.
     const first = [
       this.submit((image) => bootstrapCluster(image, clusterId, this.options.firstUsers), NO_DEADLINE_MS),
       this.submit((image) => this.cluster.repair(image), NO_DEADLINE_MS),
@@ -276,7 +276,7 @@ export class ControllerRuntime implements StateMachine {
       .catch((error: unknown) => this.#superseded(error));
   }
 
-  /** A controller that has moved since it was made a voter says so when it leads, in the log. */
+  /** If this controller's address has changed since it became a voter, records the new one in the log as leader. */
   async #tellWhereItIs(): Promise<void> {
     const raft = this.#raft;
     const endpoint = this.#endpoint;
@@ -288,7 +288,7 @@ export class ControllerRuntime implements StateMachine {
       await raft.addVoter({ id, directoryId, endpoint }, { timeoutMs: ENDPOINT_TIMEOUT_MS });
       this.#logger.info('The quorum knows where this controller is now', { before: known.endpoint, now: endpoint });
     } catch (error) {
-      // The next time it leads will do: until then the others have their connections with it, or their own list.
+      // Retry in its next term as leader. Until then, the others use existing connections or their own address list.
       this.#logger.debug('The quorum was not told where this controller is', { error: toBarnabasError(error).message });
     }
   }
@@ -326,7 +326,7 @@ export class ControllerRuntime implements StateMachine {
     }
   }
 
-  /** What this controller wanted as leader was refused because it is none any more: the next one will do it. */
+  /** Handles an internal decision that failed because leadership was lost. The next leader repeats the work. */
   #superseded(error: unknown): void {
     if (error instanceof BarnabasError) {
       this.#logger.debug('Leadership ended before a decision of the controller was committed', {

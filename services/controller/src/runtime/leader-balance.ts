@@ -1,6 +1,6 @@
 /**
- * The timer of auto.leader.rebalance.enable: looks every so often, while this controller is active, at
- * which leaderships should go back. What moves is decided in core/election-control.ts.
+ * The timer for auto.leader.rebalance.enable. While this controller is active, it periodically moves leaderships back
+ * to preferred leaders. core/election-control.ts decides which ones move.
  */
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import type { Rebalance } from '../core/index.js';
@@ -10,13 +10,13 @@ export interface LeaderBalanceOptions {
   readonly logger: Logger;
   /** leader.imbalance.check.interval.seconds, in milliseconds. */
   readonly intervalMs: number;
-  /** Decides and commits one step; undefined if this controller is not active any more. */
+  /** Decides and commits one step. Resolves to undefined if this controller is no longer active. */
   readonly rebalance: () => Promise<Rebalance | undefined>;
 }
 
 export class LeaderBalance {
   #timer: Timer | undefined;
-  /** Ends what an earlier activation has under way. */
+  /** Incremented to cancel work started by an earlier activation. */
   #generation = 0;
 
   constructor(private readonly options: LeaderBalanceOptions) {}
@@ -38,7 +38,7 @@ export class LeaderBalance {
     });
   }
 
-  /** Step after step until nothing is left to move. */
+  /** Runs steps until no leadership is left to move. */
   async #look(generation: number): Promise<void> {
     let moved = 0;
     for (;;) {

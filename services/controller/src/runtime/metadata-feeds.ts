@@ -1,13 +1,12 @@
 /**
- * ControllerService/FollowMetadata: each follower gets the committed log from its offset on, or a
- * snapshot first when the tail does not reach back so far, then every batch as it is committed.
+ * ControllerService/FollowMetadata. Each follower receives the committed log from its offset, preceded by a snapshot if
+ * the tail no longer contains that offset, and then each batch as it is committed.
  * Protocol: docs/protocols/metadata.md, section 3.
  *
- * A slow follower holds nothing but its own position: it is sent to only while its transport takes
- * more, from the tail that all share; when that has moved on without it, it gets the newest image as
- * a snapshot instead of what it missed.
+ * A slow follower costs no memory beyond its position. Batches come from a shared tail and are sent only while the
+ * follower's transport accepts more. A follower that falls behind the tail gets a snapshot of the newest image.
  *
- * Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST (a negative offset).
+ * Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST (negative offset).
  */
 import { snapshotChunks } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -30,7 +29,7 @@ export interface MetadataFeedsOptions {
 export interface QuorumView {
   /** Node id of the active controller, or -1. */
   readonly leaderId: number;
-  /** Made when it is asked for. */
+  /** Computed on access. */
   readonly voters: readonly internal.QuorumVoter[];
 }
 
@@ -43,7 +42,7 @@ interface Feed {
   /** The rest of the snapshot that is being sent, and the offset it ends at. */
   snapshot: { readonly pieces: Iterator<internal.MetadataSnapshotChunk>; readonly endOffset: number } | undefined;
   blocked: boolean;
-  /** What it has been told last: who leads, and who votes. */
+  /** The leader and voters last sent to the follower. */
   toldLeader: number;
   toldVoters: string;
 }
@@ -84,36 +83,36 @@ export class MetadataFeeds {
       onClose: () => this.#feeds.delete(feed),
     });
     this.#feeds.add(feed);
-    // A new follower wants the state, not the history that led to it.
+    // A new follower needs only the current state, not its history.
     if (feed.offset === 0 && this.options.image().offset > 0) this.#beginSnapshot(feed);
     this.#sendQuorum(feed);
     this.#pump(feed);
   }
 
-  /** A batch has been committed; `bytes` is its size. */
+  /** Publishes a committed batch. `bytes` is its size. */
   append(batch: Batch, bytes: number): void {
     this.#tail.append(batch, bytes);
     for (const feed of this.#feeds) this.#pump(feed);
   }
 
-  /** The image has been replaced by a snapshot. */
+  /** Called after a snapshot has replaced the image. */
   restart(): void {
     this.#tail.restart(this.options.image().offset);
     for (const feed of this.#feeds) this.#pump(feed);
   }
 
-  /** Tells followers who leads and who votes, where that has changed since they were told. */
+  /** Sends the current leader and voters to each follower that has not seen them. */
   announceQuorum(): void {
     const { leaderId } = this.options.quorum();
     const names = this.#voterNames();
     for (const feed of this.#feeds) {
       const isNews = feed.toldLeader !== leaderId || feed.toldVoters !== names;
-      // One that is blocked is told at the next announcement.
+      // A blocked follower is updated by the next announcement.
       if (isNews && !feed.blocked) this.#sendQuorum(feed);
     }
   }
 
-  /** Ends all streams in good order and takes no more: followers go to another controller. */
+  /** Ends all streams cleanly and rejects new ones, so that followers move to another controller. */
   stop(): void {
     this.#isStopped = true;
     for (const { stream } of this.#feeds) stream.end();
@@ -137,7 +136,7 @@ export class MetadataFeeds {
     while (!feed.blocked) {
       if (feed.snapshot !== undefined) this.#sendPiece(feed, feed.snapshot);
       else if (feed.offset < this.#tail.startOffset) this.#beginSnapshot(feed);
-      // A follower may be ahead of a controller that lags: it waits.
+      // A follower may be ahead of a lagging controller. It waits for the controller to catch up.
       else if (feed.offset >= this.#tail.endOffset) return;
       else this.#sendBatch(feed, this.#tail.at(feed.offset));
     }
@@ -175,7 +174,7 @@ export class MetadataFeeds {
     feed.blocked = !feed.stream.write({ clusterId, leaderId, voters: [...voters], part });
   }
 
-  /** Who they are and where, which is what a follower needs of them. */
+  /** Returns the voters' ids and addresses, the only voter state that followers need. */
   #voterNames(): string {
     const { voters } = this.options.quorum();
     return voters.map(({ id, host, port }) => `${id}@${host}:${port}`).join();

@@ -1,8 +1,8 @@
 /**
- * The newest committed batches, for followers that are nearly up to date. What is older is served as a
- * snapshot of the image, so nothing is ever read back from the Raft log.
+ * Keeps the newest committed batches for followers that are nearly up to date. Other followers get a snapshot of the
+ * image, so the Raft log is never read back.
  *
- * Invariant: the batches follow each other without gaps from `startOffset` to `endOffset`.
+ * Invariant: the batches are contiguous from `startOffset` to `endOffset`.
  */
 import { assert } from '@barnabas/common';
 import type { Batch } from '../core/index.js';
@@ -20,7 +20,7 @@ export class MetadataTail {
 
   constructor(private readonly maxBytes: number) {}
 
-  /** The oldest offset that is here. */
+  /** The oldest retained offset. */
   get startOffset(): number {
     return this.#startOffset;
   }
@@ -48,7 +48,7 @@ export class MetadataTail {
     this.#endOffset = offset;
   }
 
-  /** The batch that begins at an offset between start and end. */
+  /** Returns the batch that starts at `offset`, which must be within the tail. */
   at(offset: number): Batch {
     let low = 0;
     let high = this.#kept.length - 1;
@@ -62,7 +62,7 @@ export class MetadataTail {
     return batch;
   }
 
-  /** Down to half, so that trimming is rare. */
+  /** Trims to half the limit, so that trimming is rare. */
   #trim(): void {
     let drop = 0;
     for (const { batch, bytes } of this.#kept) {

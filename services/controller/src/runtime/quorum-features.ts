@@ -1,11 +1,11 @@
-/** What the controllers of the quorum support, asked of each: one that does not answer supports nothing. */
+/** Queries each voter for its supported features. One that does not respond is treated as supporting nothing. */
 import { SUPPORTED_FEATURES, featuresFrom } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import type { RaftNode } from '@barnabas/raft';
 import type { Connector } from '@barnabas/rpc';
 import type { ControllerFeatures } from '../core/index.js';
 
-/** Answered from memory: a controller that takes longer is as good as gone. */
+/** The response comes from memory, so a controller that takes longer is considered down. */
 const TIMEOUT_MS = 2_000;
 
 export async function featuresOfQuorum(

@@ -1,12 +1,12 @@
-/** The quorum as this controller knows it, in the words of the API: offsets of the log, exclusive. */
+/** Converts this controller's view of the quorum to API terms, with exclusive log offsets. */
 import { parseAddress } from '@barnabas/common/config';
 import type { internal } from '@barnabas/protocol';
 import type { RaftNode, ReplicaStatus } from '@barnabas/raft';
 import type { QuorumView } from './metadata-feeds.js';
 
 /**
- * Of a controller that has not joined yet: nothing. `endpoint` is where this controller is reached, which
- * the log may not know yet, if it has moved: others must not be sent where it was.
+ * Returns an empty view if this controller has not joined yet. `endpoint` is its current address. It overrides the
+ * address in the log, which is stale if the controller has moved.
  */
 export function quorumView(raft: Pick<RaftNode, 'status'> | undefined, endpoint?: string): QuorumView {
   const status = raft?.status;
@@ -28,7 +28,7 @@ function voterMessage(
   leads: boolean,
 ): internal.QuorumVoter {
   const { host, port } = parseAddress(endpoint) ?? { host: endpoint, port: 0 };
-  // Only the leader hears from all.
+  // Only the leader knows the progress of all voters.
   const logEndOffset = leads ? matchIndex + 1 : -1;
   return { id, host, port, logEndOffset, lastContactMs: leads ? lastContactMs : -1 };
 }

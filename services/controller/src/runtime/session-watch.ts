@@ -1,9 +1,9 @@
 /**
- * The timer that finds brokers that have been silent for too long. What to do about them is decided elsewhere.
+ * The timer that detects expired broker sessions. The caller decides how to handle them.
  *
- * A look that comes late forgives: the process stood still, and heartbeats may be waiting in its sockets.
- * It does so once, until a look has been on time again; on a machine that starves the controller every
- * look is late, and a dead broker would be forgiven for ever.
+ * If a check runs late, the sessions are extended: the process was stalled, and heartbeats may be waiting in its
+ * sockets. This happens only once until a check runs on time again. Otherwise a CPU-starved controller, whose checks
+ * are all late, would never fence a dead broker.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -16,7 +16,7 @@ export interface SessionWatchOptions {
   readonly timers: Timers;
   /** broker.session.timeout.ms. */
   readonly timeoutMs: number;
-  /** Some broker is due. Arms again when that has been dealt with. */
+  /** Called when a session has expired. The callee re-arms the timer after handling it. */
   readonly expire: () => void;
 }
 
@@ -26,7 +26,7 @@ export class SessionWatch {
 
   constructor(private readonly options: SessionWatchOptions) {}
 
-  /** Sees to it that the next broker that is due is noticed. Cheap when that is so already. */
+  /** Schedules a check for the next session deadline. Cheap if one is already scheduled. */
   arm(): void {
     if (this.#timer !== undefined) return;
     const { sessions, image, clock, timers } = this.options;

@@ -1,17 +1,16 @@
 /**
- * Where requests become committed records. Requests gather while a group is on its way through Raft;
- * then all of them are decided in one turn, each on the state that the one before it leaves behind,
- * and proposed together: as few entries of the log as hold them, and one sync of the disk for the whole
- * group. Answers, refusals included, are given when the group is committed, since they tell of its state.
+ * Turns requests into committed records, using group commit. Requests accumulate while a group is in flight in Raft.
+ * They are then decided in one event loop turn, each on the state left by the previous one, and proposed together in as
+ * few log entries as possible with a single disk sync. Responses, including errors, are sent only after the group
+ * commits, because they reveal its state.
  *
- * One group at a time on purpose. A later group is only ever decided on committed state, so that
- * there is nothing to untangle when Raft refuses one; and at 256 requests in flight, half of them
- * share each sync.
+ * Only one group is in flight at a time, by design. Each group is decided on committed state, so nothing has to be
+ * unwound if Raft rejects one. With 256 requests in flight, half of them share each sync.
  *
  * Invariants:
  *   WQ1  nothing is decided unless this controller leads, and nothing decided in one term is proposed in another
- *   WQ2  no answer leaves before everything it was decided on is committed
- *   WQ3  each request is answered exactly once
+ *   WQ2  no response is sent before all the state that it was based on is committed
+ *   WQ3  each request gets exactly one response
  */
 import { InvariantError, assert, present } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
@@ -25,28 +24,28 @@ export interface WriteQueueOptions {
   readonly clock: Clock;
   /** Resolves when the commands are committed and applied here. */
   readonly propose: (commands: readonly Uint8Array[], term: number) => Promise<unknown>;
-  /** Why this controller takes no requests. */
+  /** Returns the error for requests that arrive while this controller is not active. */
   readonly notController: () => BarnabasError;
   readonly onFault: (fault: Error) => void;
 }
 
 interface Job {
-  /** Throws BarnabasErrors only; returns what answers it. */
+  /** Throws only BarnabasError. The decision's response is a function that completes the request. */
   readonly decide: (image: MetadataImage) => Decision<() => void>;
   readonly refuse: (error: BarnabasError) => void;
   readonly deadlineMs: number;
 }
 
-/** A group in the making. */
+/** A group that is being built. */
 interface Draft {
-  /** After everything decided so far. */
+  /** The image after all decisions so far. */
   image: MetadataImage;
   readonly units: Unit[];
 }
 
-/** Requests that may wait. Beyond it callers are told to slow down. */
+/** Maximum queued requests. Further requests get a throttling error. */
 const MAX_WAITING = 20_000;
-/** Requests decided in one turn, so that a flood does not hold up heartbeats for long. */
+/** Maximum requests decided in one turn, so that a burst does not delay heartbeats for long. */
 const MAX_GROUP = 1_000;
 
 export class WriteQueue {
@@ -54,17 +53,17 @@ export class WriteQueue {
   #running = false;
   #jobs: Job[] = [];
   #decidedAtMs = 0;
-  /** Commands of the group on its way, oldest first. */
+  /** Commands of the in-flight group, oldest first. */
   readonly #inFlight: Uint8Array[] = [];
 
   constructor(private readonly options: WriteQueueOptions) {}
 
-  /** The term that this controller leads, as far as it decides in it. */
+  /** The term in which this controller makes decisions, or undefined if it is not active. */
   get term(): number | undefined {
     return this.#term;
   }
 
-  /** When the group that is on its way was decided, on the clock. */
+  /** The monotonic time at which the in-flight group was decided. */
   get decidedAtMs(): number {
     return this.#decidedAtMs;
   }
@@ -73,14 +72,14 @@ export class WriteQueue {
     this.#term = term;
   }
 
-  /** Leads no more: what waits is refused; what is on its way ends with its proposal. */
+  /** Called on loss of leadership. Rejects queued requests. In-flight requests complete with their proposal. */
   deactivate(): void {
     this.#term = undefined;
     this.#inFlight.length = 0;
     for (const job of this.#jobs.splice(0)) job.refuse(this.options.notController());
   }
 
-  /** Decides and commits. The promise ends with the decision's response, or with a BarnabasError. */
+  /** Decides and commits a request. Resolves with the decision's response, or rejects with a BarnabasError. */
   submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number): Promise<R> {
     if (this.#term === undefined) return Promise.reject(this.options.notController());
     if (this.#jobs.length >= MAX_WAITING) {
@@ -100,7 +99,7 @@ export class WriteQueue {
     });
   }
 
-  /** Whether a committed command is the oldest one on its way; takes it off if so. */
+  /** If a committed command is the oldest in-flight one, removes it and returns true. */
   takeInFlight(command: Uint8Array, term: number): boolean {
     const [oldest] = this.#inFlight;
     if (oldest === undefined || term !== this.#term) return false;
@@ -114,7 +113,7 @@ export class WriteQueue {
   #start(): void {
     if (this.#running) return;
     this.#running = true;
-    // In a later turn, so that requests that come together are decided together.
+    // Defer the work, so that requests that arrive together are decided together.
     queueMicrotask(() => {
       this.#drain().catch((error: unknown) =>
         this.options.onFault(error instanceof Error ? error : new Error(String(error))),
@@ -128,7 +127,7 @@ export class WriteQueue {
         await this.#carryOut(this.#nextGroup(), term);
       }
     } finally {
-      // In the turn in which the queue was seen empty: a later job starts it again.
+      // Reset in the same turn that found the queue empty, so that the next job restarts the loop.
       this.#running = false;
     }
   }
@@ -143,7 +142,7 @@ export class WriteQueue {
     try {
       await this.#decideAndCommit(group, term);
     } catch (fault) {
-      // The role ends. The refusal has no effect on jobs that were answered before.
+      // The role is ending. Rejecting a job that has already completed has no effect.
       this.deactivate();
       const text = 'the controller found itself in an impossible state and stops';
       for (const job of group) job.refuse(new BarnabasError('UNKNOWN_SERVER_ERROR', text));
@@ -163,7 +162,7 @@ export class WriteQueue {
     }
   }
 
-  /** Decides one request on what those before it have left. Returns what gives its answer. */
+  /** Decides one request on the state left by the previous ones. Returns a function that sends its response. */
   #decide(job: Job, draft: Draft): () => void {
     if (this.options.clock.monotonic() > job.deadlineMs) {
       const error = new BarnabasError('REQUEST_TIMED_OUT', 'the request waited too long and was not carried out');
@@ -173,18 +172,18 @@ export class WriteQueue {
       const { units, image, response } = job.decide(draft.image);
       if (units.length > 0) {
         draft.image = present(image, 'what a decision with records leaves behind');
-        // Not by spreading: there may be more units than a call may have arguments.
+        // Avoid spread syntax: there may be more units than the argument limit of a call.
         for (const unit of units) draft.units.push(unit);
       }
       return response;
     } catch (error) {
-      // Whatever has no name is a fault of this program: the role ends, and the caller learns no more.
+      // An untyped error is a bug. It ends the role, and the caller gets no details.
       if (!(error instanceof BarnabasError)) throw error;
       return () => job.refuse(error);
     }
   }
 
-  /** Puts what the group has decided into as few commands as hold it. */
+  /** Stages the group's records in as few commands as possible. */
   #stage({ image, units }: Draft, term: number): void {
     const { timeline } = this.options;
     for (const records of packUnits(units)) this.#inFlight.push(encodeCommand(timeline.stage(records, term)));
@@ -194,7 +193,7 @@ export class WriteQueue {
     });
   }
 
-  /** Proposes what has been staged. Returns why it is not committed, as far as that is known. */
+  /** Proposes the staged commands. Returns the error if they are not known to be committed. */
   async #commit(term: number): Promise<BarnabasError | undefined> {
     if (this.#inFlight.length === 0) return undefined;
     try {
@@ -207,12 +206,12 @@ export class WriteQueue {
     }
   }
 
-  /** The group has failed while this controller still believes that it leads. */
+  /** Handles a group that failed while this controller still considers itself the leader. */
   #abandon(error: BarnabasError): void {
     this.#inFlight.length = 0;
     this.options.timeline.dropStaged();
-    // The outcome is open: some of it may still be committed. Nothing more may be decided on a state
-    // that does not know, until Raft says what this controller is.
+    // The outcome is unknown: part of the group may still commit. Make no more decisions on possibly stale state until
+    // Raft reports this controller's role.
     if (error.errorName === 'REQUEST_TIMED_OUT') this.deactivate();
   }
 }
