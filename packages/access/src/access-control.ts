@@ -1,13 +1,13 @@
 /**
- * Puts access rules in front of the services of a listener. Each message is checked before its handler sees it; lists
- * leave out what the caller may not see.
+ * Enforces ACLs on the services of a listener. Each message is authorized before its handler sees it, and list
+ * responses omit resources that the caller may not see.
  *
- * A call, or a stream, that asks for something it may not have fails as a whole with the error of that resource:
- * TOPIC_, GROUP_, CLUSTER_ or TRANSACTIONAL_ID_AUTHORIZATION_FAILED. GetMetadata names it beside the topic instead. An
- * unknown topic and a forbidden one look the same.
+ * An unauthorized call or stream fails as a whole with the error for that resource type: TOPIC_, GROUP_, CLUSTER_ or
+ * TRANSACTIONAL_ID_AUTHORIZATION_FAILED. GetMetadata reports the error per topic instead. A caller cannot distinguish a
+ * forbidden topic from an unknown one.
  *
- * A stream that is pushed records ends with NETWORK_EXCEPTION before the next of them once rules forbid what it reads:
- * its client opens it again, and is told what is forbidden.
+ * If an ACL change revokes access to data that a stream is pushing, the stream ends with NETWORK_EXCEPTION before the
+ * next record. The client then reopens it and gets the authorization error.
  */
 import type { Clock, Logger } from '@barnabas/common';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
@@ -25,9 +25,9 @@ import type { StreamGuard } from './guarded-stream.js';
 import { needsOf, PUSHING_STREAMS } from './needs.js';
 
 export interface AccessControlOptions extends AccessSettings {
-  /** The newest metadata; undefined before the node knows its cluster. */
+  /** Returns the latest metadata, or undefined until the node has loaded it. */
   readonly image: () => MetadataImage | undefined;
-  /** Denials are only written down, and nothing is refused: for trying rules out. */
+  /** Log denials without enforcing them, to test ACLs. */
   readonly reportsOnly: boolean;
   /** The audit log. */
   readonly logger: Logger;
@@ -36,7 +36,7 @@ export interface AccessControlOptions extends AccessSettings {
 
 type Handler = (...args: unknown[]) => unknown;
 type Method = MethodDefinition<unknown, unknown>;
-/** Throws for a message that asks for what its caller may not have; otherwise gives what it needed. */
+/** Throws if the caller is not authorized for the message. Otherwise returns the permissions that it required. */
 type Check = (message: unknown, context: CallContext) => readonly Access[];
 
 const REFUSALS: Readonly<Record<Access['resourceType'], ErrorName>> = {
@@ -46,23 +46,23 @@ const REFUSALS: Readonly<Record<Access['resourceType'], ErrorName>> = {
   TRANSACTIONAL_ID: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
 };
 
-/** One line of the audit log for each principal and action in this time. */
+/** The audit log gets at most one line per principal and action in this interval. */
 const QUIET_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
 const NO_RULES: ReadonlyMap<string, string> = new Map();
 
 export class AccessControl {
-  /** Parsed once for each state of the rules; asked for with each message of a stream. */
+  /** Parsed once per version of the ACLs, because every stream message needs them. */
   #parsed:
     | { readonly entries: ReadonlyMap<string, string>; readonly tenants: Tenants; readonly rules: AccessRules }
     | undefined;
-  /** Decisions about a caller, for as long as the rules are the same: streams ask the same again and again. */
+  /** Decisions cached per caller until the ACLs change, because streams repeat the same checks. */
   #decided: { readonly rules: AccessRules; readonly byCaller: WeakMap<Caller, Map<string, boolean>> } | undefined;
   readonly #told = new Map<string, number>();
 
   constructor(private readonly options: AccessControlOptions) {}
 
-  /** Tells of the rules, and explains decisions. */
+  /** The service that describes ACLs and explains authorization decisions. */
   get registration(): ServiceRegistration {
     return service(v1.AuthorizationServiceDefinition, {
       describeAcls: async () => ({ rules: [...this.#rules().all] }),
@@ -77,12 +77,12 @@ export class AccessControl {
     return this.#rules().decide(principal, host, access, this.options);
   }
 
-  /** Throws for the first that the caller may not have: for what a node will do in its name. */
+  /** Authorizes work that a node does on the caller's behalf. Throws for the first permission that is missing. */
   require(caller: Caller, needs: readonly Access[], method: string): void {
     this.#check(caller, needs, method);
   }
 
-  /** Whether the caller may have it; to be told, not to be acted on. */
+  /** Whether the caller has the permission. Use it to inform clients, not for enforcement. */
   permits(caller: Caller, access: Access): boolean {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
@@ -152,7 +152,7 @@ export class AccessControl {
     }
   }
 
-  /** Throws for the first that is not allowed; otherwise gives them all back. */
+  /** Throws for the first permission that is denied. Otherwise returns `needs`. */
   #check(caller: Caller, needs: readonly Access[], method: string): readonly Access[] {
     for (const access of needs) {
       if (this.#allows(caller, access)) continue;
@@ -182,7 +182,7 @@ export class AccessControl {
     return allowed;
   }
 
-  /** Names that the caller may not see, or that would be created without its right to, are answered here. */
+  /** Returns errors directly for topics that the caller may not see, or may not auto-create. */
   async #metadata(request: v1.GetMetadataRequest, handler: Handler, context: CallContext): Promise<unknown> {
     const { caller } = context;
     const names = [...new Set(request.topics)];
@@ -194,7 +194,7 @@ export class AccessControl {
       }
     }
     const topics = names.filter((name) => !refused.has(name));
-    // Without names it would be asked for all.
+    // An empty list would request all topics.
     const brokersOnly = request.brokersOnly || (names.length > 0 && topics.length === 0);
     const response = (await handler({ ...request, topics, brokersOnly }, context)) as v1.GetMetadataResponse;
     if (names.length === 0) {
@@ -213,7 +213,7 @@ export class AccessControl {
     );
   }
 
-  /** The answer without what the caller may not see. */
+  /** Returns the response without the resources that the caller may not see. */
   #filtered(method: string, answer: unknown, caller: Caller): unknown {
     const sees: Sees = (type, name) => this.#sees(caller, type, name);
     return visibleAnswer(method, answer, sees, (type, name) => sees('CLUSTER', CLUSTER_NAME) || sees(type, name));
@@ -228,7 +228,10 @@ export class AccessControl {
     };
   }
 
-  /** Clients find coordinators by the leaders of internal topics, as FindCoordinator tells them. */
+  /**
+   * Internal topics are always visible: clients locate coordinators by their leaders, which FindCoordinator also
+   * reveals.
+   */
   #seesTopic(caller: Caller, name: string): boolean {
     return isInternalTopic(name) || this.#sees(caller, 'TOPIC', name);
   }
@@ -237,7 +240,7 @@ export class AccessControl {
     return this.#may(caller, { operation: 'DESCRIBE', resourceType, resourceName });
   }
 
-  /** For what is left out, and not refused. */
+  /** Used to filter responses rather than to reject requests. */
   #may(caller: Caller, access: Access): boolean {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
@@ -278,7 +281,7 @@ export class AccessControl {
   }
 }
 
-/** A topic that is not there gives the same. */
+/** The error is the same whether or not the topic exists. */
 const hidden = (topic: string) =>
   new BarnabasError('TOPIC_AUTHORIZATION_FAILED', `topic ${topic} is not there, or may not be seen`);
 

@@ -1,4 +1,4 @@
-/** What answers leave out because their caller may not see it: whole entries of lists, and topics that others use. */
+/** Removes from responses what the caller may not see: whole list entries, and topic names within entries. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { topicOfSubject } from '@barnabas/metadata';
@@ -7,9 +7,12 @@ import type { ResourceType } from '@barnabas/metadata/acls';
 /** Whether the caller may DESCRIBE the resource. */
 export type Sees = (type: ResourceType, name: string) => boolean;
 
-/** `lists`: as `sees`, and true for who may describe the cluster. `method` as in the service's definition. */
+/**
+ * `lists` is like `sees`, but also true if the caller may describe the cluster. `method` is the key in the service
+ * definition.
+ */
 export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists: Sees): unknown {
-  /** Topics that are gone have no name. */
+  /** A deleted topic has an empty name. */
   const isSeen = (one: { readonly topic: string } | undefined) =>
     one === undefined || one.topic === '' || sees('TOPIC', one.topic);
   const seenOf = (versions: readonly v1.SchemaVersion[]) =>
@@ -34,7 +37,7 @@ export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists
     }
     case 'describeTenants': {
       const { tenants } = answer as v1.DescribeTenantsResponse;
-      // A caller that may see a topic of that name may see all topics whose names begin with it.
+      // A caller that may see a topic named like the prefix may see all topics with that prefix.
       return { tenants: tenants.filter(({ prefix }) => lists('TOPIC', prefix)) };
     }
     case 'listGroups': {

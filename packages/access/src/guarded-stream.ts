@@ -1,11 +1,11 @@
-/** A server's end of a stream whose messages are looked at on their way, in both directions. */
+/** The server end of a stream that inspects messages in both directions. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { MessageStream, StreamListener } from '@barnabas/rpc';
 
-/** Both throw a BarnabasError for a message that must not pass: the stream ends with it. */
+/** Either method throws a BarnabasError to block a message, which ends the stream with that error. */
 export interface StreamGuard {
   received(message: unknown): void;
-  /** Gives what is sent in the message's place. */
+  /** Returns the message to send instead. */
   sent(message: unknown): unknown;
 }
 
@@ -27,7 +27,7 @@ export class GuardedStream implements MessageStream<unknown, unknown> {
   handle(listener: StreamListener<unknown>): void {
     this.inner.handle({
       onMessage: (message) => {
-        // What it throws ends the stream, as from any listener.
+        // An exception ends the stream, as it does from any listener.
         this.guard.received(message);
         listener.onMessage(message);
       },

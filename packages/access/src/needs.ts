@@ -1,6 +1,6 @@
 /**
- * What each call of the public API needs, after Kafka's table of operations. A method without an entry is refused to
- * everybody but super users; a test sees that every method has one.
+ * The permissions that each public API call requires, modelled on Kafka's table of operations. A method without an
+ * entry is denied to everyone except super users. A test checks that every method has an entry.
  */
 import { keda, otlp, v1 } from '@barnabas/protocol';
 import { ADMIN_CALLS, cluster, each, group, nothing, on, topics } from '@barnabas/metadata/admin';
@@ -9,11 +9,11 @@ import { topicOfSubject } from '@barnabas/metadata';
 import type { Access } from '@barnabas/metadata/acls';
 import type { Needs, Operation } from '@barnabas/metadata/admin';
 
-/** Which topics a pattern matches shows only later, so that its reader must be allowed to read all. */
+/** A pattern subscription requires READ on all topics, because its matches are not known in advance. */
 const subscription = ({ topics: names, pattern }: v1.GroupSubscription): Access[] =>
   each('READ', 'TOPIC', pattern === '' ? names : [...names, '*']);
 
-/** Of topics by name, or by id where there is one; a topic that is gone needs nothing. */
+/** Permissions on topics, identified by id if present and by name otherwise. A deleted topic requires none. */
 function identified(
   operation: Operation,
   of: Iterable<Pick<v1.GroupPartition, 'topic' | 'topicId'> | undefined>,
@@ -30,7 +30,7 @@ function identified(
   );
 }
 
-/** The share group's coordinator writes to the dead letter topic in the name of the caller that configures it. */
+/** The share group's coordinator writes to the dead letter topic on behalf of the caller that configures it. */
 const deadLetters = (settings: v1.ShareGroupSettings | undefined): Access[] =>
   each('WRITE', 'TOPIC', settings === undefined || settings.deadLetterTopic === '' ? [] : [settings.deadLetterTopic]);
 
@@ -63,7 +63,8 @@ const GROUP: Record<keyof typeof v1.GroupServiceDefinition.methods, Needs> = {
     if (request?.$case === 'start') return [...group('READ', request.start.groupId), ...subscription(request.start)];
     return request?.$case === 'change' ? subscription(request.change) : [];
   },
-  // READ where Kafka has DESCRIBE: a heartbeat may subscribe the member of a Subscribe stream, which is pushed records.
+  // Kafka requires DESCRIBE. READ is needed here because a heartbeat can add topics to a Subscribe stream, which pushes
+  // records.
   consumerGroupHeartbeat: ({ groupId, subscription: wanted }: v1.ConsumerGroupHeartbeatRequest) => [
     ...group('READ', groupId),
     ...(wanted === undefined ? [] : subscription(wanted)),
@@ -93,7 +94,7 @@ const GROUP: Record<keyof typeof v1.GroupServiceDefinition.methods, Needs> = {
   syncGroup: ({ groupId }: v1.SyncGroupRequest) => group('READ', groupId),
   heartbeat: ({ groupId }: v1.HeartbeatRequest) => group('READ', groupId),
   leaveGroup: ({ groupId }: v1.LeaveGroupRequest) => group('READ', groupId),
-  // Records are fetched, and topics made, by calls of the member's own.
+  // The member fetches records and creates topics with separate calls, which are authorized on their own.
   streamsGroupHeartbeat: ({ groupId, topology }: v1.StreamsGroupHeartbeatRequest) => [
     ...group('READ', groupId),
     ...each('DESCRIBE', 'TOPIC', topology?.subtopologies.flatMap(topicsOfSubtopology) ?? []),
@@ -183,7 +184,7 @@ const TELEMETRY: Record<keyof typeof v1.TelemetryServiceDefinition.methods, Need
 
 const subject = (operation: Operation, name: string): Access[] => each(operation, 'TOPIC', [topicOfSubject(name)]);
 
-/** What a schema refers to can show in answers. */
+/** Referenced schemas can appear in responses, so they require DESCRIBE. */
 const withReferences = (
   operation: Operation,
   request: { readonly subject: string; readonly schema?: v1.Schema | undefined },
@@ -195,7 +196,7 @@ const withReferences = (
 const SCHEMA: Record<keyof typeof v1.SchemaServiceDefinition.methods, Needs> = {
   registerSchema: (request: v1.RegisterSchemaRequest) => withReferences('WRITE', request),
   lookupSchema: (request: v1.LookupSchemaRequest) => withReferences('DESCRIBE', request),
-  // Records carry ids alone: the answer says whose they are (answers.ts).
+  // Records carry only schema ids, so the subjects are checked in the response (answers.ts).
   getSchema: nothing,
   getSchemaVersion: (request: v1.GetSchemaVersionRequest) => subject('DESCRIBE', request.subject),
   listSubjects: nothing,
@@ -207,10 +208,10 @@ const SCHEMA: Record<keyof typeof v1.SchemaServiceDefinition.methods, Needs> = {
     request.subject === '' ? cluster('ALTER_CONFIGS') : subject('ALTER_CONFIGS', request.subject),
 };
 
-/** Statements do what they do by calls of the caller, which have their own needs. */
+/** A statement runs as API calls on the caller's behalf, and each of those is authorized. */
 const SQL: Record<keyof typeof v1.SqlServiceDefinition.methods, Needs> = { execute: nothing };
 
-/** KEDA's questions are answered by calls of the caller, too: they need DESCRIBE on the group and on its topics. */
+/** KEDA requests also run as calls on the caller's behalf. They require DESCRIBE on the group and its topics. */
 const SCALER: Record<keyof typeof keda.ExternalScalerDefinition.methods, Needs> = {
   isActive: nothing,
   streamIsActive: nothing,
@@ -218,7 +219,7 @@ const SCALER: Record<keyof typeof keda.ExternalScalerDefinition.methods, Needs> 
   getMetrics: nothing,
 };
 
-/** Telemetry is written by calls of the caller, which need WRITE on its topic. */
+/** Telemetry is produced on the caller's behalf, which requires WRITE on its topic. */
 const OTLP: Record<'export', Needs> = { export: nothing };
 
 const SERVICES: readonly (readonly [string, Readonly<Record<string, Needs>>])[] = [
@@ -239,7 +240,7 @@ const SERVICES: readonly (readonly [string, Readonly<Record<string, Needs>>])[] 
   [v1.AuthorizationServiceDefinition.fullName, { describeAcls: on('DESCRIBE'), explainAccess: on('DESCRIBE') }],
 ];
 
-/** Streams that push records for as long as they are open: what they read is checked again when the rules change. */
+/** Streams that push records while they are open. They are re-authorized when the ACLs change. */
 export const PUSHING_STREAMS: ReadonlySet<unknown> = new Set([
   v1.LogServiceDefinition.methods.fetch,
   v1.LogServiceDefinition.methods.consume,
@@ -247,10 +248,10 @@ export const PUSHING_STREAMS: ReadonlySet<unknown> = new Set([
   v1.ShareServiceDefinition.methods.shareConsume,
 ]);
 
-/** What calls between nodes need, where they share a listener with clients. */
+/** The permission required for inter-node calls on a listener shared with clients. */
 const BETWEEN_NODES: Needs = () => cluster('CLUSTER_ACTION');
 
-/** `method` as in the service's definition: `listOffsets`. */
+/** `method` is the key in the service definition, for example `listOffsets`. */
 export function needsOf(service: string, method: string): Needs {
   const methods = SERVICES.find(([name]) => name === service)?.[1];
   if (methods === undefined && !service.startsWith('barnabas.v1.')) return BETWEEN_NODES;

@@ -1,12 +1,12 @@
 /**
- * barnabas.v1.AdminService, the same on brokers and gateways: what admin-calls.ts says goes to the
- * active controller, and the answer to a change waits until this node's own image shows it, so that a
- * client that goes on at the same node finds what it has just made. The rest is told by who knows it:
+ * barnabas.v1.AdminService for brokers and gateways. Controller calls, as defined in admin-calls.ts, are forwarded to
+ * the active controller. The response to a change waits until this node's image reflects it, so a client that stays on
+ * the same node reads its own writes. Other calls are served by the nodes that have the data:
  *   configurations   describe-configs.ts
  *   replicas         describe-replicas.ts
  *   mirrors          describe-mirrors.ts, alter-mirrors.ts
  *   directories      log-dirs.ts
- * Errors of what is passed on are the controller's, or ControllerClient's where none answers.
+ * Forwarded calls fail with the controller's errors, or with ControllerClient's if no controller responds.
  */
 import { v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -37,7 +37,7 @@ export interface AdminForwarderOptions
 
 type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
 
-/** Until a change must have come down to this node; after that the answer is given all the same. */
+/** Maximum wait for a change to propagate to this node. After that, the response is sent anyway. */
 const APPEARANCE_TIMEOUT_MS = 5_000;
 
 export function adminForwarder(options: AdminForwarderOptions): ServiceRegistration {

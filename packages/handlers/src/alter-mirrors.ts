@@ -1,10 +1,10 @@
 /**
- * AdminService/AlterMirrors, the same on brokers and gateways. The controller changes the states. Whether a topic can follow
- * its promoted mirror only the other cluster knows, so for FOLLOW the link's coordinator asks it first: a topic that cannot
- * goes on to take records, and forgets nothing of where it was promoted itself.
+ * AdminService/AlterMirrors for brokers and gateways. The controller makes the state changes. Only the other cluster
+ * knows whether a topic can follow its promoted mirror, so for FOLLOW the link's coordinator checks there first. A
+ * topic that cannot follow keeps accepting records and keeps its own promotion state.
  *
- * Errors: the controller's; for FOLLOW also those of the way to the other cluster, and for a topic INVALID_REQUEST where the
- * other one was never its mirror or is not promoted.
+ * Errors: those of the controller. FOLLOW can also fail with errors from connecting to the other cluster, and per topic
+ * with INVALID_REQUEST if the remote topic was never its mirror or is not promoted.
  */
 import { errorToProto, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -22,7 +22,7 @@ export async function alterMirrors(
 ): Promise<v1.AlterMirrorsResponse> {
   const { source, links } = options;
   const { link, action, topics } = request;
-  // Without topics or such a link the controller refuses all of it.
+  // If there are no topics or the link is unknown, the controller rejects the whole request.
   if (action !== v1.MirrorAction.FOLLOW || topics.length === 0 || !source.image.configs.mirrors.has(link)) {
     return change(request);
   }

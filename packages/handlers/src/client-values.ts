@@ -1,10 +1,10 @@
 /**
- * The newest values that clients have pushed to this node, for its metrics page. Pure: time comes from outside. A client
- * that stays away is forgotten after two of its intervals. Bounded: what finds no room is counted and left out.
+ * Keeps the latest metric values that clients have pushed to this node, for its metrics page. Callers pass the time. A
+ * client's values expire after two push intervals without a push. Pushes beyond the capacity are dropped and counted.
  */
 import type { Sample } from '@barnabas/common';
 
-/** Of all clients together. */
+/** Maximum values across all clients. */
 export const MAX_VALUES = 10_000;
 
 interface Pushed {
@@ -19,17 +19,17 @@ export class ClientValues {
   #size = 0;
   #leftOut = 0;
 
-  /** Clients whose values are here. */
+  /** Number of clients with stored values. */
   get clients(): number {
     return this.#clients.size;
   }
 
-  /** Pushes for which there was no room. */
+  /** Number of pushes dropped because the capacity was reached. */
   get leftOut(): number {
     return this.#leftOut;
   }
 
-  /** Whether the values that are shown for this instance id are another principal's. */
+  /** Whether the values stored for this instance id belong to another principal. */
   isOthers(instance: string, principal: string, nowMs: number): boolean {
     const pushed = this.#clients.get(instance);
     return pushed !== undefined && pushed.untilMs > nowMs && pushed.principal !== principal;

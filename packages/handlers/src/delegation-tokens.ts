@@ -1,8 +1,8 @@
 /**
- * DelegationTokenService, the same on brokers and gateways: tokens are kept as users of the metadata log, so every node
- * accepts them and none has to share a secret with the others. The HMAC is made here and never stored.
+ * DelegationTokenService for brokers and gateways. Tokens are stored as users in the metadata log, so every node
+ * accepts them without a shared secret. The HMAC is generated here and never stored.
  *
- * An expired token is removed when the next one is made; until then logins with it are refused.
+ * An expired token cannot authenticate, and is removed when the next token is created.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import type { Clock } from '@barnabas/common';
@@ -31,9 +31,9 @@ export interface DelegationTokensOptions {
   readonly expiryTimeMs: number;
 }
 
-/** Tokens of one owner that hold at a time. */
+/** Maximum unexpired tokens per owner. */
 export const MAX_TOKENS_OF_OWNER = 1_000;
-/** Removed with one new token. */
+/** Maximum expired tokens removed when one token is created. */
 const MAX_REMOVED = 100;
 const APPEARANCE_TIMEOUT_MS = 5_000;
 const ENTRIES = [DELEGATION_TOKEN, ...SCRAM_MECHANISMS];
@@ -55,7 +55,7 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
     if (refused !== undefined) throw errorFromProto(refused);
     await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);
   };
-  /** A token that the caller may change. */
+  /** Returns the token, or throws if the caller may not change it. */
   const tokenOf = (id: string, context: CallContext, anyOwner = false): DelegationToken => {
     assertMayAsk(context);
     assertLoaded(source.image);
@@ -140,12 +140,15 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
   });
 }
 
-/** Kafka's clients name a token by its HMAC. That cannot be found out from the id: it is random, and longer. */
+/**
+ * Derives the id from the HMAC, by which Kafka clients identify a token. The HMAC is random and longer than the id, so
+ * it cannot be recovered from it.
+ */
 export function delegationTokenId(hmac: string): string {
   return `token-${createHash('sha256').update(hmac).digest().subarray(0, 16).toString('base64url')}`;
 }
 
-/** Kafka's rule: a token begets no token, and who is unknown owns none. */
+/** As in Kafka, anonymous callers and callers authenticated by a token cannot manage tokens. */
 function assertMayAsk({ caller }: CallContext): void {
   if (caller.principal !== ANONYMOUS_PRINCIPAL && caller.isByToken !== true) return;
   throw new BarnabasError(
@@ -159,7 +162,7 @@ function checkedPrincipal(text: string): string {
   throw new BarnabasError('INVALID_PRINCIPAL_TYPE', `${JSON.stringify(text)} is no principal as User:name`);
 }
 
-/** What is asked for, up to `most`; 0 and less ask for `usual`. */
+/** Returns the requested lifetime, capped at `most`. A value of 0 or less selects `usual`. */
 function lifetime(askedMs: number, usual: number, most = usual): number {
   return Math.min(askedMs > 0 ? askedMs : usual, most);
 }

@@ -1,13 +1,12 @@
 /**
- * AdminService/DescribeConfigs, the same on brokers and gateways. The answer for each resource comes from:
- *   a topic or group  this broker, or for a gateway any broker that serves
+ * AdminService/DescribeConfigs for brokers and gateways. Each resource is described by:
+ *   a topic or group  this broker or, on a gateway, any unfenced broker
  *   a broker          that broker
  *   all brokers       the metadata log
  *
- * Errors, each for its resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION,
- * BROKER_ID_NOT_REGISTERED, INVALID_REQUEST (unknown kind of resource), and whatever a call to another
- * broker fails with. For the request: INVALID_REQUEST (too many resources), BROKER_NOT_AVAILABLE while
- * this node has no metadata.
+ * Errors per resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, BROKER_ID_NOT_REGISTERED, INVALID_REQUEST
+ * (unknown resource type), and any error from a call to another broker. The whole request fails with INVALID_REQUEST
+ * (too many resources), or with BROKER_NOT_AVAILABLE until this node has metadata.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -21,9 +20,9 @@ import { assertLoaded, missingTopic } from './views.js';
 export interface DescribeConfigsOptions {
   /** The image that this node follows. */
   readonly source: MetadataSource;
-  /** To reach brokers whose configuration is asked for. */
+  /** Connects to the brokers whose configuration is requested. */
   readonly connector: Connector;
-  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
   /** This node, if it is a broker. */
   readonly broker?: ConfiguredBroker;
@@ -66,7 +65,7 @@ type Route =
   | { readonly kind: 'here'; readonly describe: (keys: readonly string[]) => v1.ConfigEntry[] }
   | { readonly kind: 'there'; readonly broker: BrokerImage };
 
-/** Who knows the configuration of a resource. */
+/** Determines which node can describe a resource. */
 function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.ConfigResource): Route {
   const { image } = source;
   const atAnyBroker = (describe: (keys: readonly string[]) => v1.ConfigEntry[]): Route => {

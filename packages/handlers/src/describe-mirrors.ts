@@ -1,9 +1,9 @@
 /**
- * AdminService/DescribeMirrors, the same on brokers and gateways: what the metadata log says of links and mirror topics,
- * and what each link's coordinator found at its last look at the other cluster. A coordinator that cannot be asked is
- * named in the link's problems.
+ * AdminService/DescribeMirrors for brokers and gateways. Combines the links and mirror topics in the metadata log with
+ * the result of each link coordinator's last check of the source cluster. An unreachable coordinator is reported in the
+ * link's problems.
  *
- * Errors: RESOURCE_NOT_FOUND for a link that is not there, BROKER_NOT_AVAILABLE while this node has no metadata.
+ * Errors: RESOURCE_NOT_FOUND for an unknown link, BROKER_NOT_AVAILABLE until this node has metadata.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -20,7 +20,9 @@ export interface LocalLinks {
   /** node.id of this broker. */
   readonly brokerId: number;
   status(link: string): LinkStatus;
-  /** Those of the topics that cannot follow topics of the other cluster, and why. Rejects if that does not answer. */
+  /**
+   * Returns the topics that cannot follow the other cluster, with reasons. Rejects if that cluster does not respond.
+   */
   cannotFollow(link: string, topics: readonly string[]): Promise<ReadonlyMap<string, BarnabasError>>;
 }
 
@@ -32,7 +34,7 @@ export interface DescribeMirrorsOptions {
   readonly links?: LocalLinks | undefined;
 }
 
-/** The broker that looks after a link: the same on every node that has the same image; -1 if none serves. */
+/** Returns the broker that coordinates a link, or -1 if none is serving. Nodes with the same image agree on it. */
 export function mirrorCoordinatorOf({ brokers }: MetadataImage, link: string): number {
   const serving = [...brokers.values()].filter(({ fenced, inControlledShutdown }) => !fenced && !inControlledShutdown);
   const ids = serving.map(({ id }) => id).sort((one, other) => one - other);

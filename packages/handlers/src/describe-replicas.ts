@@ -1,12 +1,11 @@
 /**
- * AdminService/DescribeReplicas, the same on brokers and gateways: only a partition's leader knows how
- * far its replicas are, so the node that is asked asks every leader for its partitions, at once, and
- * answers for its own. A call that was passed on to a leader goes no further (`forwarded`).
+ * AdminService/DescribeReplicas for brokers and gateways. Only a partition's leader knows the progress of its replicas,
+ * so the contacted node queries all leaders in parallel and describes the partitions that it leads itself. A forwarded
+ * call is not forwarded again.
  *
- * Errors, each for its partition: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION,
- * LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER (leadership has just moved: ask again), and whatever a
- * call to its leader fails with. For the request: INVALID_REQUEST (too many topics),
- * BROKER_NOT_AVAILABLE while this node has no metadata.
+ * Errors per partition: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, LEADER_NOT_AVAILABLE,
+ * NOT_LEADER_OR_FOLLOWER (leadership just moved; retry), and any error from the call to the leader. The whole request
+ * fails with INVALID_REQUEST (too many topics), or with BROKER_NOT_AVAILABLE until this node has metadata.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -16,13 +15,13 @@ import type { MetadataImage, MetadataSource, PartitionImage } from '@barnabas/me
 import { callBroker, isForwarded } from './forwarding.js';
 import { assertLoaded, missingTopic } from './views.js';
 
-/** A broker's own part of the answer. */
+/** Describes the partitions that this broker leads. */
 export interface LocalReplicas {
   /** node.id of this broker. */
   readonly brokerId: number;
   /**
-   * How far the replicas are, of the partitions named (every entry names some), in their order. A
-   * partition that this broker does not lead has NOT_LEADER_OR_FOLLOWER in its result.
+   * Returns replica progress for the given partitions, in order. Every entry must list its partitions. A partition that
+   * this broker does not lead gets NOT_LEADER_OR_FOLLOWER.
    */
   describe(topics: readonly v1.TopicPartitions[]): readonly v1.DescribeReplicasResult[];
 }
@@ -30,7 +29,7 @@ export interface LocalReplicas {
 export interface DescribeReplicasOptions {
   readonly source: MetadataSource;
   readonly connector: Connector;
-  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
   /** Absent on a gateway. */
   readonly replicas?: LocalReplicas | undefined;
@@ -64,7 +63,7 @@ interface Asked {
   readonly state: PartitionImage;
 }
 
-/** What is asked about, as this node knows it, and the answers about what there is not. */
+/** Splits the requested partitions into known ones and error results for unknown ones. */
 function partitionsOf(
   image: MetadataImage,
   topics: readonly v1.TopicPartitions[],
@@ -138,7 +137,7 @@ async function askLeader(
   }
 }
 
-/** What a leader has left out would be missing without a word. */
+/** Adds an error for each partition that the leader omitted, so that none is silently missing. */
 function completed(
   asked: readonly Asked[],
   results: readonly v1.DescribeReplicasResult[],
@@ -159,7 +158,7 @@ function byTopic(asked: readonly Asked[]): v1.TopicPartitions[] {
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }));
 }
 
-/** What is known without the leader: who it is, and who should have a replica. */
+/** Builds an error result with what the metadata shows: the leader and the assigned replicas. */
 function unanswered({ topic, partition, state }: Asked, error: BarnabasError): v1.DescribeReplicasResult {
   const replicas = state.replicas.map((brokerId) => ({
     brokerId,

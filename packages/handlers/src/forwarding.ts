@@ -1,6 +1,6 @@
 /**
- * Requests that a node passes on to the broker that can answer them. A request goes on once at most,
- * which a header says: two nodes that take each other for a third would send it round.
+ * Forwards requests to the broker that can serve them. A header marks forwarded requests so that each is forwarded at
+ * most once. Otherwise two nodes that each mistake the other for the target would forward it in a loop.
  */
 import { formatAddress } from '@barnabas/common/config';
 import { BarnabasError } from '@barnabas/protocol';
@@ -11,13 +11,13 @@ import type { BrokerImage } from '@barnabas/metadata';
 
 const FORWARDED = 'barnabas-forwarded';
 
-/** What says so, for calls that are passed on in other ways than `callBroker`. */
+/** The headers that mark a request as forwarded, for code that does not use `callBroker`. */
 export const FORWARDED_HEADERS: Readonly<Record<string, string>> = Object.freeze({ [FORWARDED]: '1' });
 
-/** For requests that say nothing of their own. */
+/** The timeout for requests that do not specify one. */
 export const DEFAULT_TIMEOUT_MS = 30_000;
 
-/** Another node has passed this request on to here. */
+/** Whether another node forwarded this request. */
 export function isForwarded(context: CallContext): boolean {
   return context.headers.has(FORWARDED);
 }
@@ -25,13 +25,13 @@ export function isForwarded(context: CallContext): boolean {
 export interface BrokerCall {
   readonly connector: Connector;
   readonly broker: BrokerImage;
-  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
-  /** Of the request that is passed on: its time and its end are the call's. */
+  /** The context of the original request. The forwarded call inherits its deadline and cancellation. */
   readonly context: CallContext;
 }
 
-/** BROKER_NOT_AVAILABLE if the request was passed on before, or the broker has no place to be reached at. */
+/** Rejects with BROKER_NOT_AVAILABLE if the request was already forwarded or the broker has no usable endpoint. */
 export async function callBroker<S extends ServiceDefinition, Res>(
   { connector, broker, interBrokerListener, context }: BrokerCall,
   definition: S,
@@ -47,13 +47,13 @@ export async function callBroker<S extends ServiceDefinition, Res>(
   return await call(connector.channel(formatAddress(endpoint)).client(definition), options);
 }
 
-/** As long as the request says, and no longer than its caller waits. */
+/** Returns call options with the request's timeout, capped by the caller's deadline. */
 export function timed({ timeoutMs }: { readonly timeoutMs: number }, context: CallContext): ControllerCallOptions {
   const asked = timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS;
   return { timeoutMs: Math.min(asked, context.timeoutMs ?? asked), signal: context.signal, onBehalfOf: context.caller };
 }
 
-/** For requests that do not say how long. */
+/** Like `timed`, for requests that have no timeout field. */
 export function untimed(context: CallContext): ControllerCallOptions {
   return timed({ timeoutMs: 0 }, context);
 }

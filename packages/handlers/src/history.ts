@@ -1,9 +1,9 @@
 /**
- * HistoryService, the same on brokers and gateways: each broker is asked for its own history, at once. A call that was
- * passed on goes no further.
+ * HistoryService for brokers and gateways. Queries all brokers in parallel for their own history. A forwarded call is
+ * not forwarded again.
  *
- * Errors: INVALID_REQUEST for too many names. For each broker BROKER_ID_NOT_REGISTERED, BROKER_NOT_AVAILABLE, whatever a
- * call to it fails with, and UNSUPPORTED_VERSION if it keeps no history yet.
+ * Errors: INVALID_REQUEST for too many names. Per broker: BROKER_ID_NOT_REGISTERED, BROKER_NOT_AVAILABLE,
+ * UNSUPPORTED_VERSION if it does not keep a history yet, and any error from the call to it.
  */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -22,7 +22,7 @@ export interface LocalHistory {
 export interface HistoryOptions {
   readonly source: MetadataSource;
   readonly connector: Connector;
-  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
   /** Absent on a gateway. */
   readonly history?: LocalHistory | undefined;

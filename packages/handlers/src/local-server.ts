@@ -1,9 +1,8 @@
 /**
- * The way into a node for what it serves beside gRPC: the console, records over HTTP, clients of Apache Kafka. The
- * composition root says how callers are known: it has the listeners' users and rules.
+ * The in-process entry point for a node's non-gRPC front ends: the console, the HTTP API and the Kafka protocol. The
+ * composition root supplies authentication, since it has the listeners' users and ACLs.
  *
- * Invariant: there is no way in but `services`, with access rules and quotas in front, and each call is made as the caller
- * that was authenticated.
+ * Invariant: every call goes through `services`, subject to ACLs and quotas, and runs as the authenticated caller.
  */
 import {
   ANONYMOUS_PRINCIPAL,
@@ -25,39 +24,39 @@ import type {
 import type { Access } from '@barnabas/metadata/acls';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** How the node's gRPC listeners treat callers: all others are treated alike. */
+/** The authentication and authorization of the node's gRPC listeners, which also apply to all other callers. */
 export interface CallerAccess {
-  /** Checks the header `authorization`. Undefined: callers are anonymous. */
+  /** Checks the `authorization` header. If undefined, callers are anonymous. */
   readonly authenticator?: Authenticator | undefined;
-  /** Why no caller can be let in: a listener asks for certificates, for example, which these have not. */
+  /** If set, the reason why callers are rejected, for example that a listener requires certificates which they lack. */
   readonly refusal?: string | undefined;
-  /** Of the subject of a certificate, which is a login over HTTP then. A caller's `authorization` wins. */
+  /** Maps a certificate's subject to a principal, enabling mutual TLS over HTTP. `authorization` takes precedence. */
   readonly principalOf?: ((subject: string) => string) | undefined;
-  /** The node's services as its clients reach them: behind access rules and quotas, with those about users and rules. */
+  /** Wraps the node's services with ACLs and quotas, and adds the user and ACL services. */
   readonly secure: (services: readonly ServiceRegistration[]) => readonly ServiceRegistration[];
-  /** Throws where access rules keep the caller from it. Absent: there are none. */
+  /** Throws if the ACLs deny the caller. Absent if ACLs are disabled. */
   readonly require?: ((caller: Caller, needs: readonly Access[], method: string) => void) | undefined;
-  /** Whether access rules let the caller have it. Absent: there are none. */
+  /** Whether the ACLs allow the access. Absent if ACLs are disabled. */
   readonly permits?: ((caller: Caller, access: Access) => boolean) | undefined;
 }
 
-/** Where clients made from a caller's connector find the node. */
+/** The address of this node for clients that use a caller's connector. */
 export const LOCAL_ADDRESS = 'gateway.invalid:1';
 
-/** What a request over HTTP says of its caller. */
+/** The parts of an HTTP request that identify its caller. */
 export interface HttpCaller {
   readonly headers: { readonly authorization?: string | undefined };
   readonly socket: { readonly remoteAddress?: string | undefined };
 }
 
 export interface Admitted {
-  /** Undefined: the node asks for no credentials. */
+  /** Undefined if the node requires no credentials. */
   readonly identity: Identity | undefined;
   readonly principal: string;
   readonly channel: Channel;
-  /** What it may do, for clients that want to know. */
+  /** Checks a permission, for clients that query what they may do. */
   readonly permits: (access: Access) => boolean;
-  /** To be closed by who was admitted. */
+  /** The receiver of this object must close the connector. */
   readonly connector: Connector;
 }
 
@@ -68,7 +67,7 @@ export class LocalServer {
     private readonly access: CallerAccess,
     services: readonly ServiceRegistration[],
     readonly environment: Environment,
-    /** Callers keep nothing of the messages that they send. */
+    /** Set `givesMessages` if callers keep no reference to the messages that they send. */
     { givesMessages = false }: { readonly givesMessages?: boolean } = {},
   ) {
     const { logger, timers } = environment;
@@ -76,18 +75,18 @@ export class LocalServer {
     this.#local.register(LOCAL_ADDRESS, access.secure(services), { logger, isForClients: true, givesMessages });
   }
 
-  /** Whether callers come in without credentials. */
+  /** Whether callers are accepted without credentials. */
   get isOpen(): boolean {
     return this.access.authenticator === undefined && this.access.refusal === undefined;
   }
 
-  /** Throws SASL_AUTHENTICATION_FAILED without valid credentials, where they are asked for. */
+  /** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
   async admit({ headers, socket }: HttpCaller, clientId: string): Promise<Admitted> {
     const { authenticator, refusal, principalOf } = this.access;
     const { authorization } = headers;
     const address = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
     const { certificate } = principalOf === undefined ? {} : certificateFacts(socket);
-    // Who shows one that is not trusted can still log in.
+    // A caller with an untrusted certificate can still authenticate with credentials.
     const isLogin = authenticator === undefined || (authorization === undefined && certificate?.isTrusted === true);
     if (certificate !== undefined && isLogin) {
       const principal = principalOfPeer({ principalOf }, { address, certificate });
@@ -98,7 +97,7 @@ export class LocalServer {
     return this.open({ identity, principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, address, clientId });
   }
 
-  /** For a caller that has been authenticated otherwise. */
+  /** Admits a caller that was authenticated by other means. */
   open({
     identity,
     ...who

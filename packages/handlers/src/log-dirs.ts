@@ -1,9 +1,9 @@
 /**
- * AdminService/DescribeLogDirs and AlterReplicaLogDirs, the same on brokers and gateways: each broker is asked for its own
- * directories, at once. A call that was passed on goes no further.
+ * AdminService/DescribeLogDirs and AlterReplicaLogDirs for brokers and gateways. Each broker handles its own
+ * directories, and all are called in parallel. A forwarded call is not forwarded again.
  *
- * Errors, for each broker or replica: UNKNOWN_TOPIC_OR_PARTITION, LOG_DIR_NOT_FOUND, BROKER_ID_NOT_REGISTERED, BROKER_NOT_AVAILABLE, and whatever a
- * call to the broker fails with.
+ * Errors per broker or replica: UNKNOWN_TOPIC_OR_PARTITION, LOG_DIR_NOT_FOUND, BROKER_ID_NOT_REGISTERED,
+ * BROKER_NOT_AVAILABLE, and any error from the call to the broker.
  */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
@@ -15,17 +15,17 @@ import { assertLoaded } from './views.js';
 export interface LocalLogDirs {
   /** node.id of this broker. */
   readonly brokerId: number;
-  /** Logs of these topics; of all, if none are named. */
+  /** Describes the logs of these topics, or of all topics if the list is empty. */
   describe(topics: readonly string[]): Promise<readonly v1.LogDir[]>;
   cleanup?(): v1.CleanupStatus;
-  /** Begins a move, or throws. */
+  /** Starts moving a replica to another directory, or throws. */
   move(replica: v1.ReplicaLogDir): void;
 }
 
 export interface LogDirsOptions {
   readonly source: MetadataSource;
   readonly connector: Connector;
-  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
   /** Absent on a gateway. */
   readonly logDirs?: LocalLogDirs | undefined;

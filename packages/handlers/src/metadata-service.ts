@@ -1,12 +1,12 @@
 /**
- * barnabas.v1.MetadataService, the same on brokers and gateways: answered from the image that this
- * node follows, without asking anybody, except that unknown topics may be created on the way.
+ * barnabas.v1.MetadataService for brokers and gateways. Requests are served from this node's metadata image. The
+ * controller is contacted only to auto-create unknown topics.
  *
- * GetMetadata      BROKER_NOT_AVAILABLE while this node has no metadata; INVALID_REQUEST for too many
- *                  names; per topic UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, and what
- *                  automatic creation answers (LEADER_NOT_AVAILABLE: created, not yet here)
- * WatchMetadata    see metadata-watch.ts
- * DescribeCluster  BROKER_NOT_AVAILABLE
+ *   GetMetadata      BROKER_NOT_AVAILABLE until this node has metadata; INVALID_REQUEST for too many names; per topic
+ *                    UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, and auto-creation errors
+ *                    (LEADER_NOT_AVAILABLE: created, but not yet propagated to this node)
+ *   WatchMetadata    see metadata-watch.ts
+ *   DescribeCluster  BROKER_NOT_AVAILABLE
  */
 import type { Clock } from '@barnabas/common';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -29,25 +29,25 @@ import {
 export interface MetadataServiceOptions {
   /** The image that this node follows. */
   readonly source: MetadataSource;
-  /** Who votes, for DescribeCluster. */
+  /** Provides the voters for DescribeCluster. */
   readonly controllers: Pick<ControllerDirectory, 'voters'>;
-  /** For topics that a client asks about and that do not exist. */
+  /** Auto-creates requested topics that do not exist. */
   readonly controller: Pick<ControllerClient, 'autoCreateTopics'>;
-  /** For clients whose own clock may be wrong. */
+  /** Provides the server time, for clients whose own clock may be wrong. */
   readonly clock?: Pick<Clock, 'now'>;
 }
 
 export interface MetadataService {
   readonly registration: ServiceRegistration;
-  /** Feeds the watches: to be added to the follower. */
+  /** Feeds the watches. The owner must add it to the metadata follower. */
   readonly publisher: MetadataPublisher;
   /** Ends all watches. */
   stop(): void;
 }
 
-/** Names in one request: beyond this a client asks for all topics. */
+/** Maximum topic names per request. A client that needs more requests all topics. */
 const MAX_NAMES = 10_000;
-/** Until a topic that has been created must have come down to this node. */
+/** Maximum wait for a new topic to propagate to this node. */
 const APPEARANCE_TIMEOUT_MS = 5_000;
 
 export function createMetadataService(options: MetadataServiceOptions): MetadataService {
@@ -108,7 +108,7 @@ async function getMetadata(
   };
 }
 
-/** Asks for the topics and waits until they are here. Says why those are not that are not. */
+/** Creates the topics and waits for them to appear in the image. Returns an error for each one that does not. */
 async function autoCreate(
   { source, controller }: MetadataServiceOptions,
   unknown: readonly string[],

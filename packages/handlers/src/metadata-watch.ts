@@ -1,10 +1,10 @@
 /**
- * MetadataService/WatchMetadata: the state, then each change as it is committed.
+ * MetadataService/WatchMetadata: sends the current state, then each change as it is committed.
  *
- * A watcher that reads slowly costs no memory: while its transport is full nothing is queued for it,
- * and when it drains it gets the newest state as a whole (`full`) in place of what it missed.
+ * A slow watcher costs no memory. Nothing is queued while its transport is full. Once the transport drains, the watcher
+ * gets the complete latest state (`full`) instead of the changes that it missed.
  *
- * Errors: BROKER_NOT_AVAILABLE while this node has no metadata, and once it stops; INVALID_REQUEST for too many names.
+ * Errors: BROKER_NOT_AVAILABLE until this node has metadata and after it stops, INVALID_REQUEST for too many names.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -12,17 +12,17 @@ import type { ResponseStream } from '@barnabas/rpc';
 import type { ImageChanges, MetadataImage, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';
 import { allBrokers, allTopics, brokerMessage, topicMessage } from './views.js';
 
-/** One watcher's side of the stream. */
+/** The state of one watch stream. */
 interface Watcher {
   readonly stream: ResponseStream<v1.WatchMetadataResponse>;
-  /** Undefined: all topics. */
+  /** The watched topics, or undefined for all. */
   readonly names: ReadonlySet<string> | undefined;
   /** The transport is full. */
   blocked: boolean;
-  /** Something changed while it was. */
+  /** The metadata changed while the transport was full. */
   behind: boolean;
   controllerId: number;
-  /** By which the watcher came: brokers are told with their addresses for it. */
+  /** The listener that the watcher connected to. It determines which broker addresses are sent. */
   readonly listener: string;
 }
 
@@ -54,7 +54,7 @@ export class MetadataWatches implements MetadataPublisher {
   }
 
   publish(changes: ImageChanges, image: MetadataImage): void {
-    // Most watchers watch everything: those of one listener share one message.
+    // Most watchers watch all topics, so those on the same listener share one message.
     const shared = new Map<string, v1.WatchMetadataResponse>();
     for (const watcher of this.#watchers) {
       if (watcher.blocked) {
@@ -69,7 +69,7 @@ export class MetadataWatches implements MetadataPublisher {
     }
   }
 
-  /** Ends every stream in good order and takes no more: watchers go to another node. */
+  /** Ends all streams cleanly and rejects new ones, so that watchers move to another node. */
   stop(): void {
     this.#isStopped = true;
     for (const watcher of this.#watchers) watcher.stream.end();
@@ -101,7 +101,7 @@ export class MetadataWatches implements MetadataPublisher {
     const message = this.#message(image);
     for (const { topic } of changes.changedTopics) if (watched(topic)) message.topics.push(topicMessage(topic));
     for (const topic of changes.removedTopics.values()) {
-      // A topic that exists again under its name is in `topics`, with its new id.
+      // A topic that was recreated under the same name appears in `topics` with its new id.
       if (watched(topic) && image.topics.named(topic.name) === undefined) message.removedTopics.push(topic.name);
     }
     for (const id of changes.changedBrokers) {

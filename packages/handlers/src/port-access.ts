@@ -1,6 +1,6 @@
 /**
- * How a port of a node that speaks another protocol than gRPC (Kafka's, PostgreSQL's) is protected: TLS, logins, who may
- * connect. What its clients do then goes through the local server.
+ * Security settings for a non-gRPC port, such as the Kafka or PostgreSQL port: TLS, authentication and connection
+ * limits. Requests from its clients then go through the local server.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, plainLogin } from '@barnabas/rpc';
@@ -10,24 +10,29 @@ import type { CallerAccess } from './local-server.js';
 export interface PortAccess {
   readonly tls?: ListenerTls | undefined;
   readonly mechanisms: readonly SaslMechanism[];
-  /** Whether a user of this name logs in by SCRAM-SHA-256, where passwords are taken too. Default: all do. */
+  /**
+   * Whether this user authenticates with SCRAM-SHA-256 when plain passwords are also accepted. Default: all users do.
+   */
   readonly usesScram?: ((user: string) => boolean) | undefined;
-  /** The principal of a client that has not logged in. Throws where it must, or shows a certificate that is not taken. */
+  /** Returns the principal of a client without SASL. Throws if SASL is required or the certificate is not accepted. */
   readonly principalOf: (peer: PeerFacts) => string;
-  /** Whether everyone may come in. */
+  /** Whether clients are accepted without authentication. */
   readonly isOpen: boolean;
   readonly gate?: ConnectionGate | undefined;
   readonly maxConnections?: number | undefined;
-  /** Kafka's connections.max.reauth.ms: a login holds for so long. 0 and undefined: as long as its credentials. */
+  /**
+   * Kafka's connections.max.reauth.ms: the session lifetime. If 0 or undefined, a session lasts as long as its
+   * credentials.
+   */
   readonly maxReauthMs?: number | undefined;
-  /** A connection without requests ends after this long. Default 600,000. */
+  /** Idle connections are closed after this many milliseconds. Default 600,000. */
   readonly maxIdleMs?: number | undefined;
 }
 
-/** As callers of HTTP are treated: without TLS, and by password where one is asked for. */
+/** Returns settings that match those for HTTP callers: no TLS, and password authentication if it is required. */
 export function accessOf({ authenticator, refusal }: CallerAccess): PortAccess {
   return {
-    // Where no password is asked for, any is taken.
+    // If no password is required, any password is accepted.
     mechanisms: refusal === undefined ? [plainLogin((value) => authenticator?.authenticate(`Basic ${value}`))] : [],
     principalOf() {
       if (refusal !== undefined) throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', refusal);

@@ -1,4 +1,7 @@
-/** Makes a topic that nodes share, `_schemas` for example, with its first record. The controller makes it once, however many ask. */
+/**
+ * Creates a topic that nodes share, such as `_schemas`, on its first write. The controller creates it only once,
+ * however many nodes ask.
+ */
 import { errorFromProto } from '@barnabas/protocol';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { MetadataSource } from '@barnabas/metadata';
@@ -10,7 +13,9 @@ export interface SharedTopicParts {
 }
 
 const TIMEOUT_MS = 30_000;
-/** As offsets.topic.replication.factor: fewer where fewer brokers serve, and one of them may be down. */
+/**
+ * Like offsets.topic.replication.factor: reduced if fewer brokers are serving, and tolerates one replica being down.
+ */
 const REPLICAS = 3;
 const CONFIGS = { 'cleanup.policy': 'compact', 'min.insync.replicas': '2' };
 
@@ -22,5 +27,5 @@ export async function makeSharedTopic(name: string, { source, controller }: Shar
   await source.waitFor((image) => image.offset >= metadataOffset, TIMEOUT_MS);
 }
 
-/** The topic of the schema registry. */
+/** Creates the schema registry's topic. */
 export const makeSchemasTopic = (parts: SharedTopicParts): Promise<void> => makeSharedTopic(SCHEMAS_TOPIC, parts);

@@ -1,9 +1,9 @@
 /**
- * TelemetryService, the same on brokers and gateways: clients push their metrics to whichever node they talk to, which
- * shows the newest on its /metrics page. Subscriptions in the metadata log say what is wanted of whom.
+ * TelemetryService for brokers and gateways. Clients push metrics to any node that they are connected to, and that node
+ * exposes the latest values on /metrics. Subscriptions in the metadata log select the clients and the metrics.
  *
- * Errors: INVALID_REQUEST (an instance id that is empty, too long or another principal's, too many metrics, a name that is
- * none).
+ * Errors: INVALID_REQUEST (the instance id is empty, too long or belongs to another principal; too many metrics;
+ * invalid metric name).
  */
 import type { Clock, Metrics } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -20,7 +20,7 @@ export interface TelemetryOptions {
   readonly metrics: Metrics;
 }
 
-/** After so long a client from which nothing is wanted asks again. */
+/** Interval at which a client without a matching subscription checks again. */
 const ASK_AGAIN_MS = 60_000;
 const MAX_ID_LENGTH = 64;
 const MAX_METRICS = 100;
@@ -78,7 +78,7 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
   });
 }
 
-/** Roles of one process share a metrics page. */
+/** Roles in the same process share one metrics page. */
 const VALUES = new WeakMap<Metrics, ClientValues>();
 
 function valuesOf(metrics: Metrics): ClientValues {

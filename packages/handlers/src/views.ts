@@ -1,4 +1,4 @@
-/** Images as the messages of MetadataService. Topics are converted once for each of their states. */
+/** Converts metadata images to MetadataService messages. Each version of a topic is converted only once. */
 import type { QuorumVoter } from '@barnabas/common/config';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -32,19 +32,19 @@ export function topicMessage(topic: TopicImage): v1.Topic {
   return message;
 }
 
-/** All topics, by name. */
+/** Returns all topics, sorted by name. */
 export function allTopics(image: MetadataImage): v1.Topic[] {
   const topics = [...image.topics.values()];
   topics.sort((one, other) => (one.name < other.name ? -1 : 1));
   return topics.map(topicMessage);
 }
 
-/** What stands for a topic that cannot be described. */
+/** Returns the entry for a topic that cannot be described. */
 export function topicError(name: string, error: BarnabasError): v1.Topic {
   return { name, topicId: '', internal: false, partitions: [], error: errorToProto(error) };
 }
 
-/** Why there is no topic of this name. */
+/** Returns the error for a topic name that does not exist or is invalid. */
 export function missingTopic(name: string): BarnabasError {
   const problem = topicNameProblem(name);
   return problem === undefined
@@ -56,14 +56,14 @@ export function missingTopic(name: string): BarnabasError {
     : new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
 }
 
-/** `listener`: by which the client came, and goes on to the brokers. */
+/** `listener` is the listener that the client connected to. It selects the broker's address. */
 export function brokerMessage(broker: BrokerImage, listener: string): v1.Broker {
   const { host, port } = clientEndpointOf(broker, listener) ?? { host: '', port: 0 };
   const { id, rack, fenced, inControlledShutdown, decommissioning, machine } = broker;
   return { id, host, port, rack, fenced, inControlledShutdown, decommissioning, machine };
 }
 
-/** All registered brokers, by id. */
+/** Returns all registered brokers, sorted by id. */
 export function allBrokers(image: MetadataImage, listener: string): v1.Broker[] {
   const brokers = [...image.brokers.values()].sort((one, other) => one.id - other.id);
   return brokers.map((broker) => brokerMessage(broker, listener));
@@ -73,7 +73,7 @@ export function controllerMessages(voters: readonly QuorumVoter[]): v1.Controlle
   return voters.map(({ id, host, port }) => ({ id, host, port }));
 }
 
-/** An image of no cluster: this node has only just started. */
+/** Throws BROKER_NOT_AVAILABLE if the node has just started and has no metadata yet. */
 export function assertLoaded(image: MetadataImage): void {
   if (image.clusterId === '') {
     throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this node has not loaded the metadata of its cluster yet: retry');

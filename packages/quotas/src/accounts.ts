@@ -1,12 +1,12 @@
 /**
- * What callers have taken of their quotas. Pure: time comes from outside.
+ * Token buckets (accounts) that track quota usage. Pure: callers pass the time.
  *
- * A quota is a rate that holds on average over quota.window.num windows of quota.window.size.seconds: a caller that was
- * idle may take as much at once. What is taken may overdraw the account, and the caller waits until it is even again.
- * So a caller is held to its rate, however large its messages are.
+ * A quota is an average rate over quota.window.num windows of quota.window.size.seconds, so an idle caller may burst by
+ * that much. A request may overdraw the account, and the caller then waits until the balance is back to zero. This
+ * enforces the rate regardless of message size.
  *
- * Which quota counts for a caller is Kafka's order, for each key by itself. Callers share an account where the quota
- * names neither their user nor their client id.
+ * The applicable quota is resolved separately for each key, in Kafka's order of precedence. Callers share an account if
+ * they differ only in a part (user or client id) that the quota's entity does not include.
  */
 import { quotaPath } from '@barnabas/protocol';
 import type { QuotaEntity } from '@barnabas/protocol';
@@ -16,13 +16,13 @@ import { quotaConfig, Tenants, userOf } from '@barnabas/metadata';
 
 export type CallerQuotaKey = Exclude<QuotaKey, 'connection_creation_rate'>;
 
-/** A quota that counts for a caller. */
+/** A quota that applies to a caller. */
 export interface FoundQuota {
-  /** Of the entity that it is set for. */
+  /** The path of the entity for which the quota is set. */
   readonly path: string;
-  /** A second. */
+  /** The rate per second. */
   readonly rate: number;
-  /** Callers with the same text share the quota. */
+  /** The account name. Callers with the same name share the quota. */
   readonly account: string;
 }
 
@@ -54,7 +54,7 @@ export function findQuota(
   return undefined;
 }
 
-/** The quota that all users of the caller's tenant share, beside what counts for each of them. */
+/** Returns the quota shared by all users of the caller's tenant. It applies in addition to their own quotas. */
 function findTenantQuota(tenants: Tenants, key: CallerQuotaKey, principal: string): FoundQuota | undefined {
   const tenant = tenants.ofUser(principal);
   if (tenant?.entries.has(key) !== true) return undefined;
@@ -62,7 +62,7 @@ function findTenantQuota(tenants: Tenants, key: CallerQuotaKey, principal: strin
   return { path, rate: tenant.settings[key], account: path };
 }
 
-/** One caller's share of one key. */
+/** The token bucket for one caller and quota key. */
 export class QuotaAccount {
   #left: number;
   #filledAtMs: number;
@@ -70,7 +70,7 @@ export class QuotaAccount {
 
   constructor(
     rate: number,
-    /** For so long the rate may be saved up. */
+    /** Unused quota accumulates for at most this long. */
     private readonly windowSeconds: number,
     nowMs: number,
   ) {
@@ -79,7 +79,7 @@ export class QuotaAccount {
     this.#filledAtMs = nowMs;
   }
 
-  /** Holds from now on. What was saved up or overdrawn stays, as far as the new rate allows. */
+  /** Changes the rate. The balance carries over, up to the new rate's burst limit. */
   setRate(rate: number, nowMs: number): void {
     if (rate === this.#rate) return;
     this.#fill(nowMs);
@@ -93,13 +93,13 @@ export class QuotaAccount {
     this.#left -= amount;
   }
 
-  /** Milliseconds until the account is even; 0 if it is. */
+  /** Returns the milliseconds until the account is no longer overdrawn, or 0 if it is not. */
   waitMs(nowMs: number): number {
     this.#fill(nowMs);
     return this.#left >= 0 ? 0 : Math.ceil((-this.#left / this.#rate) * 1000);
   }
 
-  /** Whether a new account would be the same. */
+  /** Whether the bucket is full, and so equivalent to a new one. */
   isUntouched(nowMs: number): boolean {
     this.#fill(nowMs);
     return this.#left >= this.#rate * this.windowSeconds;
@@ -115,14 +115,14 @@ export class QuotaAccount {
 /** Unused accounts are removed each time the number of accounts has doubled, from this many on. */
 const FIRST_PRUNE = 1_000;
 
-/** Accounts by name. Those that are untouched may be forgotten: client ids and addresses may be any number. */
+/** Accounts by name. Full accounts may be evicted, because the number of client ids and addresses is unbounded. */
 export class AccountTable {
   readonly #accounts = new Map<string, QuotaAccount>();
   #pruneAt = FIRST_PRUNE;
 
   constructor(
     private readonly windowSeconds: number,
-    /** Told that accounts that were given out may have been forgotten. */
+    /** Called after eviction, when accounts returned earlier may no longer be in the table. */
     private readonly onForgotten: () => void = () => {},
   ) {}
 
@@ -130,7 +130,7 @@ export class AccountTable {
     return this.#accounts.size;
   }
 
-  /** Holds to this rate from now on. */
+  /** Returns the account, creating it if necessary, and sets its rate. */
   get(name: string, rate: number, nowMs: number): QuotaAccount {
     const known = this.#accounts.get(name);
     if (known !== undefined) {
@@ -150,13 +150,13 @@ export class AccountTable {
   }
 }
 
-/** One of the quotas that count for a caller, as long as none changes. */
+/** A quota that applies to a caller, with its account. Valid until any quota changes. */
 export interface CallerAccount {
   readonly found: FoundQuota;
   readonly account: QuotaAccount;
 }
 
-/** The parts of the metadata that quotas are in. */
+/** The parts of the metadata that contain quotas. */
 export type QuotaSource = Pick<ConfigsImage, 'quotas' | 'tenants'>;
 
 /** The accounts of one key. */
@@ -167,7 +167,7 @@ export class QuotaAccounts {
   constructor(
     private readonly key: CallerQuotaKey,
     windowSeconds: number,
-    /** How much of what is taken a rate of 1 stands for. */
+    /** The usage per second that a configured rate of 1 allows. */
     private readonly unit = 1,
   ) {
     this.#table = new AccountTable(windowSeconds, () => {
@@ -179,7 +179,7 @@ export class QuotaAccounts {
     return this.#table.size;
   }
 
-  /** The caller's own quota and that of its tenant, as far as there are any. */
+  /** Returns the caller's own quota and its tenant's quota, if they exist. */
   of(caller: Caller, { quotas, tenants }: QuotaSource, nowMs: number): readonly CallerAccount[] {
     if (this.#resolved?.quotas !== quotas || this.#resolved.tenants !== tenants) {
       this.#resolved = { quotas, tenants, byCaller: new WeakMap() };

@@ -1,18 +1,18 @@
-/** What each caller has of its quotas at this node: looks them up in the metadata, counts, and says how long to wait. */
+/** Per-caller quotas on this node: resolves them from the metadata, records usage and computes throttle times. */
 import type { Clock, Counter, Metrics } from '@barnabas/common';
 import type { Caller } from '@barnabas/rpc';
 import type { MetadataImage } from '@barnabas/metadata';
 import { QuotaAccounts } from './accounts.js';
 import type { CallerAccount, CallerQuotaKey } from './accounts.js';
 
-/** Over how many windows of how many seconds a rate must hold on average. */
+/** The number and length of the windows over which a rate is averaged. */
 export interface QuotaWindows {
   readonly count: number;
   readonly seconds: number;
 }
 
 export interface CallerQuotasOptions {
-  /** The newest metadata; undefined before the node knows its cluster. */
+  /** Returns the latest metadata, or undefined until the node has loaded it. */
   readonly image: () => MetadataImage | undefined;
   /** quota.window.num and quota.window.size.seconds. */
   readonly windows: QuotaWindows;
@@ -55,7 +55,7 @@ export class CallerQuotas {
     for (const { account } of this.#of(caller, key)) account.take(amount, this.#now());
   }
 
-  /** Runs the work, and counts its time. */
+  /** Runs the work and charges its duration to request_percentage. */
   timed<T>(caller: Caller, work: () => T): T {
     if (!this.has(caller, 'request_percentage')) return work();
     const startedAt = this.#now();
@@ -71,7 +71,7 @@ export class CallerQuotas {
     return Math.max(0, ...keys.flatMap((key) => this.#of(caller, key).map((one) => this.#waitOf(one, key))));
   }
 
-  /** The same, for who holds the caller for so long. */
+  /** Like `waitMs`, but also records the throttle time in metrics. Use it when actually delaying the caller. */
   throttle(caller: Caller, keys: readonly CallerQuotaKey[]): number {
     let longest = 0;
     for (const quota of keys) {
@@ -84,14 +84,14 @@ export class CallerQuotas {
     return longest;
   }
 
-  /** Many small requests use up request time: for that quota a caller waits at most one window at once, as in Kafka. */
+  /** Many small requests can exhaust request_percentage, so its delay is capped at one window, as in Kafka. */
   #waitOf({ account }: CallerAccount, key: CallerQuotaKey): number {
     const waitMs = account.waitMs(this.#now());
     return key === 'request_percentage' ? Math.min(waitMs, this.#options.windows.seconds * 1000) : waitMs;
   }
 
   #of(caller: Caller, key: CallerQuotaKey): readonly CallerAccount[] {
-    // Calls that other nodes make, for their clients or for themselves, have been counted there.
+    // Calls from other nodes, whether their own or forwarded for clients, were counted at those nodes.
     if (caller.gateway !== undefined || caller.isNode === true) return NONE;
     const configs = this.#options.image()?.configs;
     if (configs === undefined || configs.quotas.size + configs.tenants.size === 0) return NONE;

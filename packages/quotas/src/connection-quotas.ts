@@ -1,7 +1,6 @@
 /**
- * How many connections clients may have and make, over all listeners of a node that clients use (KIP-612). An address
- * with too many has further ones closed; one that makes them too fast, or a node that is asked for too many by all,
- * serves them later.
+ * Limits connection counts and creation rates across all client listeners of a node (KIP-612). Connections beyond an
+ * address's maximum are closed. Connections beyond the per-address or node-wide creation rate are delayed.
  */
 import type { Clock } from '@barnabas/common';
 import { QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
@@ -12,14 +11,14 @@ import { AccountTable, QuotaAccount } from './accounts.js';
 import type { QuotaWindows } from './caller-quotas.js';
 
 export interface ConnectionQuotasOptions {
-  /** The newest metadata; undefined before the node knows its cluster. */
+  /** Returns the latest metadata, or undefined until the node has loaded it. */
   readonly image: () => MetadataImage | undefined;
   readonly windows: QuotaWindows;
   /** max.connections.per.ip. */
   readonly perAddress: number;
   /** max.connections.per.ip.overrides. */
   readonly overrides: ReadonlyMap<string, number>;
-  /** max.connection.creation.rate: a second, over all addresses. */
+  /** max.connection.creation.rate: connections per second across all addresses. */
   readonly creationRate: number;
   readonly clock: Clock;
 }
@@ -67,7 +66,7 @@ export class ConnectionQuotas implements ConnectionGate {
   }
 }
 
-/** A listener for both versions of IP sees IPv4 addresses as a part of IPv6. */
+/** Strips the prefix with which a dual-stack listener maps IPv4 addresses to IPv6. */
 function plain(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }

@@ -1,15 +1,15 @@
-/** Something that is held because its caller is over a quota: for a time, or until the quota has been raised. */
+/** A throttling delay. It ends when its time elapses, or earlier if the quota is raised. */
 import type { Timer, Timers } from '@barnabas/common';
 
-/** What a caller owes. */
+/** A caller's current quota overdraft. */
 export interface Debt {
-  /** For how long the caller would be held now. */
+  /** Returns how long the caller would be throttled now. */
   waitMs(): number;
   /** Monotonic milliseconds. */
   now(): number;
 }
 
-/** A quota that is raised or taken away has its effect after so long. */
+/** Recheck interval. Raising or removing a quota takes effect within this time. */
 const LOOK_MS = 1_000;
 
 export class Hold {
@@ -43,7 +43,7 @@ export class Hold {
   #arm(leftMs: number): void {
     this.#timer = this.timers.after(Math.min(leftMs, LOOK_MS), () => {
       this.#timer = undefined;
-      // Others of the same quota may have overdrawn it since: that holds them, and not this one.
+      // Other callers sharing the quota may have overdrawn it since. That delays them, and does not extend this hold.
       const left = Math.min(this.#untilMs - this.debt.now(), this.debt.waitMs());
       if (left > 0) this.#arm(left);
       else this.release();

@@ -1,4 +1,4 @@
-/** Quotas of callers: whose they are, what has been taken of them, and the guard in front of a listener's services. */
+/** Client quotas: resolution, usage accounting, and enforcement on a listener's services. */
 export { ConnectionQuotas } from './connection-quotas.js';
 export type { ConnectionQuotasOptions } from './connection-quotas.js';
 export { QuotaControl } from './quota-control.js';

@@ -1,12 +1,12 @@
 /**
- * Puts quotas in front of the services of a listener (KIP-13, 124, 546, 599). A caller over its share is slowed down,
- * and told so in throttle_time_ms:
- *   streams      are not read from, or sent nothing, until the caller's account is even
- *   other calls  wait for as long before they begin, so that one that is given up has done nothing
- * Only creating and deleting partitions is refused (mutations.ts), as in Kafka.
+ * Enforces quotas on the services of a listener (KIP-13, 124, 546, 599). A caller over its quota is throttled, and the
+ * delay is reported in throttle_time_ms:
+ *   streams      reading or sending pauses until the caller's account is no longer overdrawn
+ *   other calls  are delayed before they start, so an abandoned call has had no effect
+ * As in Kafka, only creating and deleting partitions is rejected instead (mutations.ts).
  *
- * The node that a client is connected to counts, for itself. request_percentage counts the time that handlers take until
- * they wait for something.
+ * Each node counts the usage of its own clients independently. request_percentage measures a handler's synchronous
+ * time, up to its first wait.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
@@ -22,7 +22,7 @@ import type { StreamMeter } from './throttled-stream.js';
 import { WaitingCalls } from './waiting-calls.js';
 
 const ADMIN = v1.AdminServiceDefinition;
-/** By the full name of the method. */
+/** Keyed by full method name. */
 const MUTATIONS = new Map(
   ADMIN_METHODS.map((method) => [`${ADMIN.fullName}/${ADMIN.methods[method].name}`, ADMIN_CALLS[method].mutation]),
 );
@@ -31,7 +31,7 @@ export interface QuotaControlOptions extends CallerQuotasOptions {
   readonly timers: Timers;
 }
 
-/** A message that is bytes already, and can tell its client how long the next takes. */
+/** An already encoded message to which a throttle time can be added. */
 export interface ThrottleTold {
   withThrottleTime(ms: number): unknown;
 }
@@ -44,7 +44,7 @@ const [SHARE, TRANSACTION] = [v1.ShareServiceDefinition, v1.TransactionServiceDe
 const PRODUCE = `${LOG.fullName}/${LOG.methods.produce.name}`;
 const PRODUCE_STREAM = `${LOG.fullName}/${LOG.methods.produceStream.name}`;
 
-/** What calls of clients write, and read. */
+/** The methods that count toward each byte rate quota. */
 const BYTE_RATES: ReadonlyMap<string, 'producer_byte_rate' | 'consumer_byte_rate'> = new Map([
   [PRODUCE, 'producer_byte_rate'],
   [PRODUCE_STREAM, 'producer_byte_rate'],
@@ -56,7 +56,7 @@ const BYTE_RATES: ReadonlyMap<string, 'producer_byte_rate' | 'consumer_byte_rate
   [`${SHARE.fullName}/${SHARE.methods.shareConsume.name}`, 'consumer_byte_rate'],
 ]);
 
-/** Of calls that do not say how long. */
+/** The timeout for calls that do not specify one. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 
 export class QuotaControl {
@@ -136,8 +136,8 @@ export class QuotaControl {
   }
 
   /**
-   * Waits until the caller is within its quotas, and takes what the call brings; returns for how long. It is taken before
-   * the wait: calls that come meanwhile wait for this one too.
+   * Waits until the caller is within its quotas, and returns the time waited. The request's bytes are charged before
+   * the wait, so that later calls queue behind this one.
    */
   async #turn(name: string, request: unknown, context: CallContext): Promise<number> {
     const { caller, timeoutMs = Infinity } = context;
@@ -169,7 +169,7 @@ export class QuotaControl {
   }
 }
 
-/** A copy of the message that says how long the caller is held, where the message has a place for it. */
+/** Returns a copy of the message with the throttle time set, if the message has that field. */
 function withThrottleTime(name: string, message: unknown, throttleTimeMs: number): unknown {
   if (name === PRODUCE_STREAM) {
     const answer = message as v1.ProduceStreamResponse;

@@ -1,10 +1,10 @@
 /**
- * A server's end of a stream whose caller has quotas. While the caller is over one, the stream is not read from, or its
- * handler is told that the transport is full; nothing is lost or refused.
+ * The server end of a stream that is subject to quotas. While the caller is over a quota, reading pauses or the handler
+ * sees backpressure on writes. No message is dropped or rejected.
  *
  * Invariants:
- *   TS1  the transport is paused while its handler or a quota wants it to be
- *   TS2  after `write` has returned false, `onDrain` comes once both the transport and the quota have room
+ *   TS1  the transport is paused while either the handler or a quota requires it
+ *   TS2  after `write` returns false, `onDrain` is called once both the transport and the quota allow more
  */
 import type { Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -12,15 +12,17 @@ import type { MessageStream, StreamListener } from '@barnabas/rpc';
 import { Hold } from './hold.js';
 import type { Debt } from './hold.js';
 
-/** What a stream's messages cost its caller. Each returns for how long the stream is held. */
+/**
+ * Charges a stream's messages to its caller. `received`, `sent` and `timed` return the throttle time in milliseconds.
+ */
 export interface StreamMeter extends Debt {
   received(message: unknown): number;
   sent(message: unknown): number;
-  /** The message as it is sent, which tells of the hold. */
+  /** Returns the message to send, with the throttle time added. */
   told(message: unknown, waitMs: number): unknown;
-  /** Runs what is done for a message, and counts its time. */
+  /** Runs the work for a message and charges its duration. */
   timed(work: () => void): number;
-  /** What a listener throws that is told late. */
+  /** Handles an exception that the listener throws from a delayed callback. */
   readonly onError: (error: unknown, stream: MessageStream<unknown, unknown>) => void;
 }
 
@@ -30,9 +32,9 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
   readonly #writing: Hold;
   #listener: StreamListener<unknown> | undefined;
   #isPaused = false;
-  /** The transport has said that it is full. */
+  /** The transport has signalled backpressure. */
   #isFull = false;
-  /** The handler waits for onDrain. */
+  /** The handler is waiting for onDrain. */
   #owesDrain = false;
 
   constructor(

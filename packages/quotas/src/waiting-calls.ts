@@ -1,12 +1,12 @@
 /**
- * Calls that wait because their callers are over a quota. Their requests take memory: a caller may have as much of it as
- * is left free, so that one that calls without end keeps no other from waiting.
+ * Holds throttled calls while they wait. Their requests use memory, so each caller may use at most as much as is still
+ * free. One caller therefore cannot crowd out the others.
  */
 import type { Timers } from '@barnabas/common';
 import { Hold } from './hold.js';
 import type { Debt } from './hold.js';
 
-/** Over all callers of a node. */
+/** The limit across all callers of a node. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
 export class WaitingCalls {
@@ -15,7 +15,9 @@ export class WaitingCalls {
 
   constructor(private readonly timers: Timers) {}
 
-  /** Resolves when the time is over or the caller is gone; undefined if there is no room for the request. */
+  /**
+   * Resolves when the delay ends or the call is cancelled. Returns undefined if the request exceeds the memory limit.
+   */
   wait(caller: object, bytes: number, ms: number, debt: Debt, signal: AbortSignal): Promise<void> | undefined {
     const own = this.#bytesOf.get(caller) ?? 0;
     if (own + bytes > MAX_BYTES - this.#bytes) return undefined;

@@ -1,11 +1,11 @@
 /**
- * The gateway as a role: follows the metadata log, routes the whole public API to leaders, and keeps
- * nothing. Any number of them may run.
+ * The gateway role: follows the metadata log and routes the whole public API to leaders. Gateways are stateless, so any
+ * number of them may run.
  *
- * Start:  follow metadata, serve HTTP (not ready) -> know the cluster -> ready.
- * Stop:   not ready -> end readers, members' streams and watches, read no more of produce streams -> what was taken in
- *         is answered -> break off the rest.
- * A broken invariant, or controllers of another cluster, ends the role (`failed`).
+ * Start:  follow metadata and serve HTTP (not ready) -> load the cluster's metadata -> ready.
+ * Stop:   not ready -> end readers, member streams and watches, and stop reading produce streams -> respond to the
+ *         accepted requests -> abort the rest.
+ * The role fails (`failed`) on a broken invariant, or if the controllers belong to another cluster.
  */
 import { BatchForwarder } from '@barnabas/client/internals';
 import { deferred, InvariantError } from '@barnabas/common';
@@ -51,45 +51,45 @@ import { transactionRequests } from './transaction/transaction-requests.js';
 export interface GatewayOptions {
   readonly config: GatewayConfig;
   readonly environment: Environment;
-  /** Called once: for who needs to look into the metadata that the role follows. */
+  /** Called once with the metadata source that the role follows. */
   readonly onMetadata?: (source: MetadataSource) => void;
-  /** To brokers, and to controllers unless `controllers` is given. */
+  /** Connects to brokers, and also to controllers unless `controllers` is set. */
   readonly connector: Connector;
-  /** To controllers, where they are called in another way than brokers. */
+  /** Connects to controllers, if they need different settings than brokers. */
   readonly controllers?: Connector;
-  /** By which nodes reach brokers: inter.broker.listener.name, where it is given. */
+  /** inter.broker.listener.name, if configured: the listener on which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
-  /** What GET /metrics shows: PrometheusMetrics of @barnabas/common/node is one. */
+  /** Renders GET /metrics, for example PrometheusMetrics from @barnabas/common/node. */
   readonly metricsPage?: MetricsPage;
-  /** Why other parts of the node are not ready, for its health by HTTP; undefined while they are. */
+  /** For the HTTP readiness check: returns why another part of the node is not ready, or undefined if all are. */
   readonly notReady?: () => string | undefined;
   /**
-   * How callers beside gRPC are known. Without it there is no console and there are no records over HTTP, whatever the
-   * configuration says.
+   * Authenticates non-gRPC callers. Without it, the console and the HTTP records API are disabled regardless of the
+   * configuration.
    */
   readonly callers?: CallerAccess | undefined;
-  /** Absent: HTTP is served without TLS. */
+  /** If absent, HTTP is served without TLS. */
   readonly httpTls?: HttpTls | undefined;
-  /** It opens no port of its own, and serves through `services` alone. */
+  /** If true, the gateway opens no port and is reachable only through `services`. */
   readonly isInner?: boolean;
-  /** How clients are treated at ports of edges. Default: as those over HTTP. */
+  /** Security settings for edge ports. Default: the same as for HTTP. */
   readonly accessAt?: (listener: NamedAddress) => Partial<PortAccess>;
-  /** Another name of `callers`. */
+  /** An alias of `callers`. */
   readonly console?: CallerAccess | undefined;
-  /** What it serves beside the log. Default: nothing. */
+  /** The edges to serve in addition to the log. Default: none. */
   readonly edges?: readonly MakeEdge[];
 }
 
-/** A gateway, and where it serves HTTP. */
+/** The gateway role and the ports that it serves. */
 export interface Gateway extends Role {
   readonly name: 'gateway';
-  /** Undefined before the start. */
+  /** Undefined until the gateway has started. */
   readonly httpPort: number | undefined;
-  /** Whether a browser finds pages there, such as the console. */
+  /** Whether the HTTP port serves web pages, such as the console. */
   readonly hasPages?: boolean;
-  /** Ports of edges that serve there. */
+  /** The ports on which this gateway's edges listen. */
   readonly edgePorts: readonly EdgePort[];
-  /** For a port whose clients are told of other gateways. Its owner joins, leaves and closes the set. */
+  /** Creates a set for a port that advertises other gateways. The caller must join, leave and close it. */
   setOf(member: SetMember): GatewaySet;
 }
 
@@ -129,7 +129,7 @@ class GatewayRole implements Gateway {
     const controllers = ControllerDirectory.of(config);
     this.#options = options;
     this.#environment = environment;
-    // The program that runs the role awaits `failed`. Where none does, the rejection must not end the process.
+    // The role's owner normally awaits `failed`. If it does not, avoid an unhandled rejection.
     this.#failure.promise.catch(() => {});
 
     const controller = new ControllerClient({ connector: toControllers, controllers, clock, timers, random, logger });
@@ -281,7 +281,7 @@ class GatewayRole implements Gateway {
   async start(_bound: BoundAddress): Promise<void> {
     this.#follower.failed.catch((error: unknown) => this.#fail(error));
     this.#follower.start();
-    // Meanwhile: probes are to find the gateway from its first moment on.
+    // Serve HTTP while metadata loads, so that health probes reach the gateway from the start.
     const http = this.#options.isInner === true ? undefined : await this.#serveHttp();
     if (this.#stopping !== undefined) {
       await http?.close();
@@ -350,7 +350,7 @@ class GatewayRole implements Gateway {
     await this.#http?.close();
   }
 
-  /** One that fails keeps neither the others nor the log from their end. */
+  /** Calls `end` on every edge. A failing edge does not block the shutdown of the others or of the log. */
   async #ofEdges(end: (edge: Edge) => Promise<void> | undefined): Promise<void> {
     const { logger } = this.#environment;
     const ending = this.#edges.map(async (edge) => {
@@ -363,7 +363,7 @@ class GatewayRole implements Gateway {
     await Promise.all(ending);
   }
 
-  /** What was taken in is answered, or the grace is over. */
+  /** Resolves when all accepted produce requests have completed or the grace period ends. */
   #drained(graceMs: number): Promise<void> {
     const { timers } = this.#environment;
     return new Promise((resolve) => {
@@ -389,9 +389,9 @@ class GatewayRole implements Gateway {
 }
 
 const REPORT = 'if it recurs, report it with this line';
-/** Requests on their way to one leader at once, of all clients together. */
+/** Maximum in-flight requests per leader, across all clients. */
 const MAX_IN_FLIGHT = 32;
-/** Batches of several clients that share one request. */
+/** Maximum size of a request that combines batches from several clients. */
 const MAX_FORWARD_BYTES = 1024 * 1024;
 
 function closed(): BarnabasError {

@@ -1,4 +1,4 @@
-/** barnabas.v1.LogService as a gateway serves it: the shared handlers, over the leaders that its router knows. */
+/** barnabas.v1.LogService on a gateway: the shared handlers, backed by the router's connections to leaders. */
 import { LogReaders, produceOnce } from '@barnabas/log-service';
 import type { ProduceHandler } from '@barnabas/log-service';
 import { v1 } from '@barnabas/protocol';
@@ -19,7 +19,7 @@ export interface LogServiceParts {
   readonly onFault: FaultListener;
 }
 
-/** How long a topic may take to be made. */
+/** The default timeout for creating a topic. */
 const CREATION_MS = 30_000;
 
 export class GatewayLogService {
@@ -59,7 +59,10 @@ export class GatewayLogService {
     });
   }
 
-  /** No more is read of produce streams; what they brought is still answered. Readers go elsewhere. */
+  /**
+   * Stops reading produce streams but completes the requests already received. Ends readers so that they reconnect
+   * elsewhere.
+   */
   stop(error: BarnabasError): void {
     void this.#produce.stop(error);
     this.#readers.stop(error);

@@ -1,6 +1,6 @@
 /**
- * Makes certificate authorities, certificates that they sign, and keystores of these: for first trials (`barnabas certs
- * dev`), for users of the operator, and for tests. X.509 v3 with P-256 keys; PKI.js writes the forms.
+ * Creates certificate authorities (CAs), signed certificates and keystores for development (`barnabas certs dev`), for
+ * users managed by the operator, and for tests. Certificates are X.509 v3 with P-256 keys, encoded by PKI.js.
  */
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
 import { webcrypto, X509Certificate } from 'node:crypto';
@@ -19,16 +19,18 @@ export interface CertifiedKey {
 
 export interface CertificateRequest {
   readonly commonName: string;
-  /** Names and addresses under which a server is reached. */
+  /** The server's host names and IP addresses (subject alternative names). */
   readonly hosts?: readonly string[];
   readonly days: number;
-  /** When it begins to hold; an hour ago by default, for clocks that differ. */
+  /** Start of the validity period. Defaults to one hour ago, to allow for clock skew. */
   readonly notBefore?: Date;
-  /** No server can show it. Default: it serves servers and clients. */
+  /** Restricts the certificate to client authentication. By default it is valid for both servers and clients. */
   readonly isForClients?: boolean;
 }
 
-/** Loaded when something is made, which a node never does: both take longer to load than the rest of this package. */
+/**
+ * Loaded lazily: nodes never create certificates, and these libraries load more slowly than the rest of the package.
+ */
 const asn1 = (): typeof Asn1 => require('asn1js') as typeof Asn1;
 const pki = (): typeof Pki => require('pkijs') as typeof Pki;
 
@@ -58,7 +60,7 @@ interface Issuer {
   readonly publicKey: KeyObject;
 }
 
-/** `renews`: an authority whose key and name the new certificate has, so that what it signed stays good. */
+/** `renews` is an existing CA whose key and name are reused, so that the certificates it signed stay valid. */
 export function makeAuthority(request: CertificateRequest, renews?: CertifiedKey): CertifiedKey {
   const { BasicConstraints } = pki();
   const issuer = renews === undefined ? undefined : issuerOf(renews);
@@ -178,7 +180,7 @@ function ipv6Bytes(host: string): Buffer {
   return Buffer.from(all.flatMap((group) => [group >> 8, group & 0xff]));
 }
 
-/** UTCTime until 2049, GeneralizedTime from then on, as RFC 5280 has it. */
+/** UTCTime through 2049 and GeneralizedTime afterwards, as RFC 5280 requires. */
 function time(value: Date): Pki.Time {
   return new (pki().Time)({ type: value.getUTCFullYear() < 2050 ? 0 : 1, value });
 }
@@ -188,7 +190,7 @@ function keyId(publicKey: KeyObject): ArrayBuffer {
   return bytesOf(createHash('sha1').update(der).digest());
 }
 
-/** A PKCS #12 file of the key with its certificate and chain, as Java, browsers and OpenSSL read it. */
+/** Creates a PKCS #12 keystore with the key and its certificate chain, readable by Java, browsers and OpenSSL. */
 export async function makeKeystore(own: CertifiedKey, name: string, password: string): Promise<Buffer> {
   const { Attribute, CertBag, Certificate, PrivateKeyInfo, SafeBag, SafeContents, ...library } = pki();
   const { BmpString, OctetString } = asn1();
@@ -234,7 +236,7 @@ export async function makeKeystore(own: CertifiedKey, name: string, password: st
   return Buffer.from(file.toSchema().toBER());
 }
 
-/** The password is long and random: more would only delay who opens the file. */
+/** The password is long and random, so more iterations would only slow down opening the file. */
 const ITERATIONS = 10_000;
 
 function pemOf(label: string, der: Buffer): string {
@@ -242,7 +244,7 @@ function pemOf(label: string, der: Buffer): string {
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ''].join('\n');
 }
 
-/** Without what else is in the memory that Node.js shares among buffers. */
+/** Copies the bytes, because a Buffer may share its underlying memory with other buffers. */
 function bytesOf(buffer: Buffer): ArrayBuffer {
   return new Uint8Array(buffer).buffer;
 }

@@ -1,13 +1,13 @@
 /**
- * The service's side of Kerberos for connections (RFC 4120, RFC 4121): checks the ticket with which a client begins, and
- * wraps the messages that follow. It needs the keytab alone, and never calls the KDC.
+ * The Kerberos acceptor for connections (RFC 4120, RFC 4121). It validates the client's initial ticket and wraps the
+ * messages that follow. It needs only the keytab and never contacts the KDC.
  *
- * A ticket is taken if all of these hold:
- *   - it opens with a key of the keytab, whose principal belongs to the service
- *   - its time has come and is not over
- *   - the authenticator opens with the ticket's session key, names the same client, and is at most five minutes old
- *   - the authenticator was not seen before
- *   - a client of another realm came by realms whose KDCs vouch for the way
+ * A ticket is accepted if all of these hold:
+ *   - it decrypts with a keytab key whose principal belongs to the service
+ *   - it is within its validity period
+ *   - the authenticator decrypts with the ticket's session key, names the same client, and is at most five minutes old
+ *   - the authenticator is not a replay
+ *   - for a client from another realm, a KDC has checked any transited realms
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { BarnabasError } from '@barnabas/protocol';
@@ -17,7 +17,7 @@ import type { Keytab } from './keytab.js';
 
 export interface AcceptorOptions {
   readonly keytab: Pick<Keytab, 'entries'>;
-  /** The first part of the principals whose tickets are taken: `kafka`. */
+  /** The first component of accepted service principals, for example `kafka`. */
   readonly serviceName: string;
   /** Epoch milliseconds. */
   readonly now: () => number;
@@ -26,7 +26,7 @@ export interface AcceptorOptions {
 export interface AcceptedTicket {
   readonly principal: string;
   readonly realm: string;
-  /** For a client that wants to know the server too. */
+  /** The reply to a client that requested mutual authentication. */
   readonly reply: Buffer | undefined;
   readonly wrapping: Wrapping;
 }
@@ -34,18 +34,18 @@ export interface AcceptedTicket {
 const KERBEROS = Buffer.from('06092a864886f712010202', 'hex');
 const [REQUEST, REPLY] = [Buffer.from([1, 0]), Buffer.from([2, 0])];
 const [GSS_TOKEN, GSS_CHECKSUM, MUTUAL] = [0x60, 0x8003, 2];
-/** Of a ticket, by RFC 4120's numbers of bits. */
+/** Ticket flags, using the bit numbers of RFC 4120. */
 const [INVALID, TRANSIT_CHECKED] = [1 << (31 - 7), 1 << (31 - 12)];
-/** By how much clocks may differ. */
+/** Maximum allowed clock skew. */
 const SKEW_MS = 300_000;
 
 export class KerberosAcceptor {
-  /** Hashes of authenticators, with the time from which on they are too old anyway. The oldest is first. */
+  /** The replay cache: authenticator hashes and their expiry times, oldest first. */
   readonly #seen = new Map<string, number>();
 
   constructor(private readonly options: AcceptorOptions) {}
 
-  /** `token`: what the client's GSSAPI begins with. Throws SASL_AUTHENTICATION_FAILED. */
+  /** `token` is the client's initial GSSAPI token. Throws SASL_AUTHENTICATION_FAILED. */
   accept(token: Buffer): AcceptedTicket {
     try {
       return this.#accept(token);
@@ -73,7 +73,7 @@ export class KerberosAcceptor {
     const subkey = authenticator.has(6) ? keyOf(authenticator.raw(6)) : undefined;
     const sequence = authenticator.has(7) ? authenticator.integer(7) : 0;
     const reply = wantsReply(authenticator) ? replyTo(authenticator, sessionKey) : undefined;
-    // Without a reply both sides count from the client's number.
+    // Without a reply, both sides start at the client's sequence number.
     const wrapping = new Wrapping(subkey ?? sessionKey, reply === undefined ? sequence : 0);
     return { principal, realm, reply, wrapping };
   }
@@ -95,13 +95,13 @@ export class KerberosAcceptor {
         `the keytab has no key of the ticket’s encryption type ${type} for ${service}; ${ENCRYPTION_TYPES.join(', ')} are taken`,
       );
     }
-    // Old keytabs have the last byte of a version alone.
+    // Old keytabs store only the low byte of the key version.
     const fitting = ofType.filter((entry) => version === undefined || entry.version % 256 === version % 256);
     for (const entry of fitting) {
       try {
         return new DerFields(new KerberosKey(type, entry.key).decrypt(USAGE.ticket, sealed.octets(2)), 3);
       } catch {
-        // A key of the same version from another keytab.
+        // This may be a key with the same version from another keytab. Try the next one.
       }
     }
     throw refused(
@@ -129,15 +129,15 @@ export class KerberosAcceptor {
     }
     const id = createHash('sha256').update(sealed).digest('base64');
     if (this.#seen.has(id)) throw refused('the Kerberos ticket was replayed: each login needs a message of its own');
-    // By then it is too old.
+    // After this time, the clock skew check rejects the authenticator anyway.
     this.#seen.set(id, Math.max(madeAt, now) + SKEW_MS);
   }
 }
 
 /**
- * Messages after the ticket: signed, not encrypted, as SASL's negotiation has them (RFC 4121, section 4.2.6.2).
+ * Wrap tokens for the SASL negotiation after the ticket. They are signed but not encrypted (RFC 4121, section 4.2.6.2).
  *
- *   05 04 | flags | ff | length of the signature | rotation | sequence number (8) | text | signature
+ *   05 04 | flags | ff | signature length | rotation | sequence number (8) | payload | signature
  */
 export class Wrapping {
   #sequence: number;
@@ -157,7 +157,7 @@ export class Wrapping {
     return Buffer.concat([header, text, signature]);
   }
 
-  /** Throws SASL_AUTHENTICATION_FAILED for what the client has not signed. */
+  /** Throws SASL_AUTHENTICATION_FAILED unless the client signed the message. */
   unwrap(message: Buffer): Buffer {
     const length = this.key.checksumBytes;
     const isWrapped = message.length >= HEADER_BYTES + length && message.readUInt16BE(0) === 0x0504;
@@ -165,7 +165,7 @@ export class Wrapping {
       throw refused('the client’s answer is not signed with its Kerberos ticket');
     }
     const body = message.subarray(HEADER_BYTES);
-    // The end may have been put before the rest.
+    // Undo the rotation, which may have moved trailing bytes to the front.
     const turned = message.readUInt16BE(6) % body.length;
     const whole = Buffer.concat([body.subarray(turned), body.subarray(0, turned)]);
     const [text, signature] = [whole.subarray(0, -length), whole.subarray(-length)];
@@ -184,7 +184,7 @@ function headerOf(flags: number): Buffer {
   return header;
 }
 
-/** What is inside of GSSAPI's frame, if it is a request of Kerberos. */
+/** Strips the GSSAPI framing from a Kerberos request. Throws for any other token. */
 function withoutHeader(token: Buffer): Buffer {
   const content = readOne(token, GSS_TOKEN);
   const start = Buffer.concat([KERBEROS, REQUEST]);
@@ -205,7 +205,7 @@ function opened(key: KerberosKey, usage: number, message: Buffer): Buffer {
   }
 }
 
-/** `ann`, or `kafka/castle.example.org`. A slash within a part stays apart from one between them. */
+/** Formats a principal name, such as `ann` or `kafka/castle.example.org`. Separators within a component are escaped. */
 function nameOf(bytes: Buffer): string {
   const parts = readAll(readOne(new DerFields(bytes).raw(1), TAG.sequence));
   return parts.map(({ content }) => content.toString('utf8').replaceAll(/[\\/@]/g, '\\$&')).join('/');
@@ -217,7 +217,7 @@ function checkWay(ticket: DerFields, realm: string, ownRealm: string): void {
   throw refused(`no KDC vouches for the realms between ${realm} and ${ownRealm}`);
 }
 
-/** GSSAPI's flags stand behind a hash of the channel, in what is no checksum (RFC 4121, section 4.1.1). */
+/** The GSSAPI flags are stored in the checksum field, after the channel binding hash (RFC 4121, section 4.1.1). */
 function wantsReply(authenticator: DerFields): boolean {
   if (!authenticator.has(3)) return false;
   const checksum = new DerFields(authenticator.raw(3));
@@ -225,7 +225,7 @@ function wantsReply(authenticator: DerFields): boolean {
   return (checksum.octets(1).readUInt32LE(20) & MUTUAL) !== 0;
 }
 
-/** Proves that the server could open the ticket: the client's time, encrypted with the session key. */
+/** Proves that the server decrypted the ticket, by returning the client's timestamp encrypted with the session key. */
 function replyTo(authenticator: DerFields, sessionKey: KerberosKey): Buffer {
   const fields: [number, Buffer][] = [
     [0, authenticator.raw(5)],

@@ -1,4 +1,4 @@
-/** As much of ASN.1's DER as messages of Kerberos need. Readers throw RangeError for what is malformed. */
+/** The subset of ASN.1 DER that Kerberos messages need. Readers throw RangeError for malformed input. */
 
 /** A value with its tag: 0x60 + n for [APPLICATION n], 0xa0 + n for the field [n] of a sequence. */
 export interface DerValue {
@@ -8,7 +8,7 @@ export interface DerValue {
 
 export const TAG = { integer: 0x02, bitString: 0x03, octets: 0x04, text: 0x1b, time: 0x18, sequence: 0x30 } as const;
 
-/** All values that stand one after the other. */
+/** Reads all consecutive values. */
 export function readAll(bytes: Buffer): DerValue[] {
   const values: DerValue[] = [];
   let at = 0;
@@ -29,18 +29,18 @@ export function readAll(bytes: Buffer): DerValue[] {
   return values;
 }
 
-/** The only value in the bytes, which has this tag. */
+/** Reads exactly one value, which must have this tag. */
 export function readOne(bytes: Buffer, tag: number): Buffer {
   const [value, ...rest] = readAll(bytes);
   if (value?.tag !== tag || rest.length > 0) throw new RangeError(`a value with the tag ${tag} is expected`);
   return value.content;
 }
 
-/** A sequence whose fields have numbers. */
+/** A sequence of numbered fields. */
 export class DerFields {
   readonly #fields: ReadonlyMap<number, Buffer>;
 
-  /** `application`: the number of the type around the sequence, if it has one. */
+  /** `application` is the number of the APPLICATION tag that wraps the sequence, if any. */
   constructor(bytes: Buffer, application?: number) {
     const sequence = application === undefined ? bytes : readOne(bytes, 0x60 + application);
     this.#fields = new Map(readAll(readOne(sequence, TAG.sequence)).map(({ tag, content }) => [tag - 0xa0, content]));
@@ -70,12 +70,12 @@ export class DerFields {
     return readOne(this.raw(field), TAG.text).toString('utf8');
   }
 
-  /** Flags, the first as the highest of 32 bits. */
+  /** Returns 32 flag bits, with the first flag as the most significant bit. */
   flags(field: number): number {
     return readOne(this.raw(field), TAG.bitString).readUInt32BE(1);
   }
 
-  /** Epoch milliseconds of `20261222084409Z`. */
+  /** Parses a time such as `20261222084409Z` to epoch milliseconds. */
   time(field: number): number {
     const text = readOne(this.raw(field), TAG.time).toString('latin1');
     const time = Date.parse(text.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z'));
@@ -98,11 +98,11 @@ export function writeInteger(value: number): Buffer {
   const bytes = Buffer.alloc(6);
   bytes.writeIntBE(value, 0, 6);
   let start = 0;
-  // A byte that only repeats the sign is left out.
+  // Drop leading bytes that only extend the sign.
   while (start < 5 && bytes.readInt16BE(start) >> 7 === (value < 0 ? -1 : 0)) start++;
   return write(TAG.integer, bytes.subarray(start));
 }
 
-/** Fields by their numbers. */
+/** Writes a sequence of numbered fields. */
 export const writeSequence = (fields: readonly (readonly [field: number, value: Buffer])[]): Buffer =>
   write(TAG.sequence, ...fields.map(([field, value]) => write(0xa0 + field, value)));

@@ -1,10 +1,10 @@
 /**
- * Kerberos' encryption types with AES: 17 and 18 (RFC 3961, RFC 3962), 19 and 20 (RFC 8009). Nobody is to use the older
- * ones (RFC 8429), so there is no RC4 and no DES.
+ * The Kerberos AES encryption types: 17 and 18 (RFC 3961, RFC 3962), and 19 and 20 (RFC 8009). RC4 and DES are
+ * deprecated (RFC 8429) and not supported.
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 
-/** What a key is used for; each use has keys of its own (RFC 4120, section 7.5.1; RFC 4121, section 2). */
+/** Key usage numbers. Each usage has its own derived keys (RFC 4120, section 7.5.1; RFC 4121, section 2). */
 export const USAGE = {
   ticket: 2,
   authenticator: 11,
@@ -17,7 +17,7 @@ interface EncryptionType {
   readonly name: string;
   readonly keyBytes: 16 | 32;
   readonly hash: 'sha1' | 'sha256' | 'sha384';
-  /** Of a checksum, which is a shortened HMAC. */
+  /** Length of a checksum, which is a truncated HMAC. */
   readonly macBytes: number;
 }
 
@@ -33,7 +33,7 @@ export const ENCRYPTION_TYPES: readonly string[] = [...TYPES.values()].map(({ na
 const BLOCK = 16;
 const NO_IV = Buffer.alloc(BLOCK);
 
-/** Functions throw RangeError for what was not made with the key, and for keys of other types. */
+/** Throws RangeError for unsupported key types, and for data that was not encrypted with this key. */
 export class KerberosKey {
   readonly #type: EncryptionType;
 
@@ -71,7 +71,7 @@ export class KerberosKey {
     return whole.subarray(BLOCK);
   }
 
-  /** RFC 3961 signs what is encrypted, RFC 8009 the result, behind the initial vector. */
+  /** RFC 3961 signs the plaintext. RFC 8009 signs the initialization vector followed by the ciphertext. */
   #proof(usage: number, whole: Buffer, ciphertext: Buffer): Buffer {
     const signed = this.#type.hash === 'sha1' ? whole : Buffer.concat([NO_IV, ciphertext]);
     return this.#mac(this.#derived(usage, 0x55), signed);
@@ -81,7 +81,7 @@ export class KerberosKey {
     return createHmac(this.#type.hash, key).update(data).digest().subarray(0, this.#type.macBytes);
   }
 
-  /** `purpose`: 0xaa to encrypt, 0x55 to sign what is encrypted, 0x99 for checksums. */
+  /** `purpose` is 0xaa for encryption, 0x55 for the integrity of encrypted data, and 0x99 for checksums. */
   #derived(usage: number, purpose: number): Buffer {
     const { keyBytes, hash, macBytes } = this.#type;
     const label = Buffer.from([0, 0, 0, usage, purpose]);
@@ -103,8 +103,8 @@ export class KerberosKey {
 }
 
 /**
- * RFC 3961's n-fold to 16 bytes: copies of the text, each turned right by 13 bits more than the one before, up to a common
- * multiple of both lengths; their pieces of 16 bytes are added with end-around carry.
+ * The n-fold operation of RFC 3961, for 16 bytes. It repeats the input up to a common multiple of both lengths,
+ * rotating each copy right by 13 more bits, and adds the 16-byte blocks with end-around carry.
  */
 export function fold(text: Buffer): Buffer {
   const bits = text.length * 8;
@@ -132,7 +132,7 @@ function leastCommonMultiple(one: number, other: number): number {
 
 const cipherOf = (key: Buffer, mode: 'cbc' | 'ecb'): string => `aes-${key.length * 8}-${mode}`;
 
-/** CBC whose last two blocks change places, so that the last may be cut to the length of the text. */
+/** CBC with ciphertext stealing: swaps the last two blocks and truncates the result to the plaintext's length. */
 function encryptCts(key: Buffer, text: Buffer): Buffer {
   const padded = Buffer.alloc(Math.ceil(text.length / BLOCK) * BLOCK);
   text.copy(padded);

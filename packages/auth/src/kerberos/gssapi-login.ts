@@ -1,13 +1,13 @@
 /**
- * GSSAPI as a login of connections (RFC 4752), by Kerberos:
+ * The SASL GSSAPI mechanism for connections (RFC 4752), using Kerberos:
  *
- *   client  its ticket                          server  the reply, if the client wants one
- *   client  nothing                             server  the layers that there are, signed: none but TLS below
- *   client  its choice and perhaps a name       server  nothing
+ *   client  ticket                              server  reply, if the client requested mutual authentication
+ *   client  empty                               server  signed list of security layers: none (use TLS instead)
+ *   client  chosen layer and optional name      server  empty
  *
- * Where there is no reply, the layers come in its place. Only the last message proves that the client has its ticket's key
- * now: what was recorded of another login leads nowhere. The name has no effect, as in Apache Kafka: kafka-python sends the
- * server's.
+ * Without a reply, the server sends the layers in the first step. Only the last message proves that the client holds
+ * the ticket's key now, so replaying a recorded exchange fails. As in Apache Kafka, the name is ignored: kafka-python
+ * sends the server's name there.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { SaslAnswer, SaslExchange, SaslMechanism } from '@barnabas/rpc';
@@ -15,7 +15,7 @@ import type { AcceptedTicket, KerberosAcceptor } from './acceptor.js';
 import type { KerberosNames } from './kerberos-names.js';
 
 const NOTHING = Buffer.alloc(0);
-/** No layer, and so no message that has one. */
+/** Offers no security layer, and therefore a maximum message size of 0. */
 const LAYERS = Buffer.from([1, 0, 0, 0]);
 
 export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): SaslMechanism {

@@ -1,12 +1,12 @@
 /**
- * Users by their Kerberos principals, by Kafka's sasl.kerberos.principal.to.local.rules, separated by commas:
+ * Maps Kerberos principals to user names with Kafka's comma-separated sasl.kerberos.principal.to.local.rules:
  *
- *   DEFAULT                                    `ann` of ann@OWN.REALM and of ann/admin@OWN.REALM
- *   RULE:[n:format](pattern)s/from/to/g/L      for principals of n parts: $1 and $2 stand for these, $0 for the realm;
- *                                              all but the brackets may be missing, and U is for upper case
+ *   DEFAULT                                    maps ann@OWN.REALM and ann/admin@OWN.REALM to `ann`
+ *   RULE:[n:format](pattern)s/from/to/g/L      for principals with n components: $1 and $2 are those, $0 the realm;
+ *                                              everything after the brackets is optional; L or U changes the case
  *
- * The first rule that takes a principal decides. Without rules `ann/admin` keeps both parts, and who comes from another realm
- * keeps that, so that nobody gets another one's name by chance.
+ * The first matching rule applies. Without rules, `ann/admin` keeps both components and a principal from another realm
+ * keeps its realm, so that two principals never map to the same user by accident.
  */
 import { BarnabasError } from '@barnabas/protocol';
 
@@ -24,7 +24,7 @@ const RULE =
 export class KerberosNames {
   readonly #rules: readonly Rule[];
 
-  /** `text`: undefined for no rules. Throws INVALID_CONFIG for those that do not parse. */
+  /** `text` is undefined if there are no rules. Throws INVALID_CONFIG if it cannot be parsed. */
   constructor(
     private readonly ownRealm: string,
     text?: string,
@@ -32,7 +32,7 @@ export class KerberosNames {
     this.#rules = text === undefined ? [] : parse(text);
   }
 
-  /** Throws SASL_AUTHENTICATION_FAILED where there are rules and none takes the principal. */
+  /** Throws SASL_AUTHENTICATION_FAILED if rules are configured and none matches the principal. */
   userOf(principal: string, realm: string): string {
     if (this.#rules.length === 0) return realm === this.ownRealm ? principal : `${principal}@${realm}`;
     const parts = [realm, ...principal.split('/')];

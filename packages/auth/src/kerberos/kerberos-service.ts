@@ -1,11 +1,11 @@
 /**
- * GSSAPI with Kerberos over gRPC; for connections of other protocols there is kerberos/gssapi-login.ts. A client sends its
- * ticket once, by AuthenticationService/Authenticate, and gets a token for `authorization: Bearer`, as with SCRAM.
+ * Kerberos (GSSAPI) authentication over gRPC. Other protocols use kerberos/gssapi-login.ts. A client sends its ticket
+ * once to AuthenticationService/Authenticate and gets a token for `authorization: Bearer`, as with SCRAM.
  *
- * All nodes share one service principal and its keytab, since a client may be sent to any of them. Tokens are signed with
- * a key that comes from the keytab, so each holds at every node, until a new keytab or its end.
+ * All nodes share one service principal and keytab, since a client may be routed to any of them. Tokens are signed with
+ * a key derived from the keytab, so a token is valid on every node until it expires or the keytab is replaced.
  *
- * The protocol itself is done by the npm package `kerberos`, which is loaded only where GSSAPI is configured.
+ * The npm package `kerberos` implements the protocol. It is loaded only if GSSAPI is configured.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { hostBased, loadKerberos, notAuthenticated } from '@barnabas/rpc';
 import type { KerberosNames } from './kerberos-names.js';
 
 export interface KerberosServiceOptions {
-  /** sasl.kerberos.service.name: `barnabas/castle.example.org`. */
+  /** sasl.kerberos.service.name, for example `barnabas/castle.example.org`. */
   readonly service: string;
   readonly keytab: string;
   readonly names: KerberosNames;
@@ -40,14 +40,14 @@ export class KerberosService implements Mechanism {
   constructor(private readonly options: KerberosServiceOptions) {
     this.#service = hostBased(options.service);
     this.#key = createHash('sha256').update('barnabas token').update(readFileSync(options.keytab)).digest();
-    // MIT's library takes the place of the keytab from here alone.
+    // This variable is the only way to pass the keytab's path to the MIT library.
     process.env['KRB5_KTNAME'] = options.keytab;
     this.#library = options.library ?? loadKerberos();
   }
 
   readonly takes = (value: string): boolean => value.startsWith(PREFIX);
 
-  /** A ticket for a token. The answer's message is for the client, by which it knows the server. */
+  /** Exchanges a ticket for a token. The returned `message` lets the client authenticate the server. */
   async accept(ticket: string): Promise<{ message: string; token: string; lifetimeMs: number }> {
     let context: KerberosContext;
     let message: string | null;

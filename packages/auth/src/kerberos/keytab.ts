@@ -1,4 +1,4 @@
-/** The keys of a service in MIT's file format 0x0502: entries behind their size, with holes where some were removed. */
+/** Reads keytabs in the MIT format 0x0502: size-prefixed entries, with holes where entries were removed. */
 import { readFileSync, statSync } from 'node:fs';
 import { BarnabasError } from '@barnabas/protocol';
 
@@ -6,7 +6,7 @@ export interface KeytabEntry {
   /** `kafka/gateway-1.example.com` */
   readonly principal: string;
   readonly realm: string;
-  /** Of the key; a new one has a higher one. */
+  /** The key version number. Newer keys have higher versions. */
   readonly version: number;
   readonly type: number;
   readonly key: Buffer;
@@ -14,18 +14,18 @@ export interface KeytabEntry {
 
 const FORMAT = 0x0502;
 
-/** A keytab whose file may get new keys while it is used. */
+/** A keytab that is reloaded when its file changes. */
 export class Keytab {
   #entries: readonly KeytabEntry[];
   #changedAt: number;
 
-  /** Throws INVALID_CONFIG for a file that cannot be read or has no key. */
+  /** Throws INVALID_CONFIG if the file is unreadable or contains no keys. */
   constructor(private readonly file: string) {
     this.#entries = readKeytab(file);
     this.#changedAt = statSync(file).mtimeMs;
   }
 
-  /** Of the first key. */
+  /** The realm of the first key. */
   get realm(): string {
     return this.#entries[0]?.realm ?? '';
   }
@@ -36,7 +36,7 @@ export class Keytab {
       if (changedAt !== this.#changedAt) this.#entries = readKeytab(this.file);
       this.#changedAt = changedAt;
     } catch {
-      // It is being replaced: the keys of before may do.
+      // The file is being replaced. Keep using the previous keys.
     }
     return this.#entries;
   }
@@ -80,13 +80,13 @@ function readEntry(bytes: Buffer): KeytabEntry {
   };
   const realm = counted().toString('utf8');
   const components = Array.from({ length: bytes.readUInt16BE(0) }, () => counted().toString('utf8'));
-  // The type of the name and the time of the entry.
+  // Skip the name type and the timestamp.
   at += 8;
   const shortVersion = bytes.readUInt8(at);
   const type = bytes.readUInt16BE(at + 1);
   at += 3;
   const key = counted();
-  // Newer entries repeat the version, with all of its bits.
+  // Newer entries repeat the version as a full 32-bit number.
   const version = at + 4 <= bytes.length ? bytes.readUInt32BE(at) : 0;
   return { principal: components.join('/'), realm, version: version || shortVersion, type, key };
 }

@@ -86,14 +86,14 @@ export class OauthBearerMechanism {
     return { principal: `User:${name}`, endsAtMs, isValid };
   }
 
-  /** Reads the keys again if they are older than this; `joins`: waits too if they are being read for others. */
+  /** Reloads the keys if they are older than `maxAgeMs`. With `joins`, also waits for a reload already in progress. */
   async #refresh(maxAgeMs: number, joins: boolean): Promise<void> {
     const isDue = this.#now() - this.#readAt > maxAgeMs;
     if (isDue) this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
     if (isDue || joins) await this.#reading;
   }
 
-  /** Keys that cannot be read leave those before in use. */
+  /** If loading fails, the previous keys stay in use. */
   async #read(): Promise<void> {
     this.#readAt = this.#now();
     try {
@@ -117,13 +117,13 @@ async function load(url: string): Promise<string> {
   return await response.text();
 }
 
-/** One text with spaces between, or a list. */
+/** Parses a claim that is either a space-separated string or an array. */
 function texts(value: unknown): readonly string[] {
   if (typeof value === 'string') return value.split(' ');
   return Array.isArray(value) ? value.filter((one): one is string => typeof one === 'string') : [];
 }
 
-/** The client may be right: it is this node that cannot tell. */
+/** Not an authentication failure: the token may be valid, but this node cannot verify it. */
 function notReadable(error: unknown): BarnabasError {
   const text = error instanceof Error ? error.message : String(error);
   return new BarnabasError('BROKER_NOT_AVAILABLE', `the keys that tokens are checked with cannot be read: ${text}`);

@@ -1,14 +1,14 @@
-/** Checks a partition that a client names, before the gateway asks its leader. */
+/** Validates a requested partition before the gateway contacts its leader. */
 import type { TopicMetadata } from '@barnabas/client/internals';
 import { BarnabasError, noSuchPartition } from '@barnabas/protocol';
 
-/** UNKNOWN_TOPIC_OR_PARTITION for a partition that the topic does not have. */
+/** Throws UNKNOWN_TOPIC_OR_PARTITION if the topic has no such partition. */
 export function checkPartition({ name, partitions }: TopicMetadata, partition: number): void {
   if (partition >= 0 && partition < partitions.length) return;
   throw noSuchPartition({ topic: name, partition }, partitions.length);
 }
 
-/** INCONSISTENT_TOPIC_ID for a client that means another topic of that name, made before or after this one. */
+/** Throws INCONSISTENT_TOPIC_ID if the client refers to an earlier or later topic with the same name. */
 export function checkTopicId({ name, topicId }: TopicMetadata, asked = ''): void {
   if (asked === '' || asked === topicId) return;
   throw new BarnabasError(
@@ -19,8 +19,8 @@ export function checkTopicId({ name, topicId }: TopicMetadata, asked = ''): void
 }
 
 /**
- * UNKNOWN_LEADER_EPOCH for a client that knows a later leader than this gateway does. One that knows only
- * earlier ones is served: the gateway follows leaders for it.
+ * Throws UNKNOWN_LEADER_EPOCH if the client's leader epoch is newer than the gateway's. An older epoch is accepted,
+ * because the gateway tracks leaders for the client.
  */
 export function checkNotBehind(topic: TopicMetadata, partition: number, said = -1): void {
   const leaderEpoch = topic.partitions[partition]?.leaderEpoch ?? -1;

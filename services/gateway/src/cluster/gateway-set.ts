@@ -1,9 +1,10 @@
 /**
- * The gateways that stand in for each other before clients, as one of them knows them: it tells the active controller twice a
- * second that it is alive, and hears who else is (GatewayHeartbeat).
+ * One gateway's view of a set of gateways that are interchangeable for clients. It sends GatewayHeartbeat to the active
+ * controller twice per second, and the response lists the other live gateways.
  *
- * Every gateway serves every request, so a list that is too short costs nothing but balance. One that is too long sends
- * clients to a gateway that is gone. So where controllers are away for long, or do not know the call, a gateway knows no other.
+ * Any gateway can serve any request, so an incomplete list only affects load balancing, whereas a stale list sends
+ * clients to a dead gateway. If the controllers are unreachable for long or do not support the call, the gateway
+ * therefore advertises no others.
  */
 import { randomUUID } from 'node:crypto';
 import type { Timer } from '@barnabas/common';
@@ -14,17 +15,17 @@ import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError, internal } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 
-/** A gateway in its set. */
+/** A member of a gateway set. */
 export interface SetMember {
-  /** Gateways with the same text are of one set. */
+  /** The name of the set. */
   readonly set: string;
-  /** Where its clients reach it. */
+  /** The address advertised to clients. */
   readonly address: Address;
 }
 
 const HEARTBEAT_MS = 500;
 const TIMEOUT_MS = 1_000;
-/** Longer than controllers take to elect another. */
+/** How long the list is kept without a response. Longer than a controller election. */
 const KEPT_MS = 10_000;
 
 export class GatewaySet {
@@ -42,18 +43,20 @@ export class GatewaySet {
     private readonly environment: Pick<Environment, 'clock' | 'timers' | 'logger'>,
   ) {}
 
-  /** This one too, unless it leaves; empty while nothing is known. The same array until there is a change. */
+  /**
+   * The live gateways, including this one unless it is leaving. Empty if unknown. The array is reused until it changes.
+   */
   get alive(): readonly Address[] {
     return this.#alive;
   }
 
-  /** Resolves after the first heartbeat, answered or not. */
+  /** Resolves after the first heartbeat, whether or not it succeeds. */
   async join(): Promise<void> {
     await this.#beat(this.#left !== undefined);
     if (!this.#ended.signal.aborted) this.#next = this.environment.timers.after(HEARTBEAT_MS, () => void this.join());
   }
 
-  /** No gateway is to name this one any more. It goes on hearing of the others. Never rejects. */
+  /** Stops all gateways from advertising this one. It still receives updates about the others. Never rejects. */
   leave(): Promise<void> {
     this.#left ??= this.#beat(true);
     return this.#left;

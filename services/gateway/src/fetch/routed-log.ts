@@ -1,8 +1,8 @@
 /**
- * What this gateway gives the reading side of LogService: every partition of the cluster, from its leader.
+ * The gateway's implementation of LogService reads: every partition in the cluster is read from its leader.
  *
- * An offset that is looked up is asked of the leader of its partition, all leaders at once, and again where the failure
- * passes; see handlers/leader-requests.ts for its errors.
+ * Offset lookups go to all partition leaders in parallel and are retried after transient failures. See
+ * handlers/leader-requests.ts for their errors.
  */
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/log-service';
@@ -41,7 +41,7 @@ export class RoutedLog implements LogReads {
     this.limits = { maxSubscriptions, consumeBytes: bufferBytes, consumeMessageBytes };
   }
 
-  /** Bytes that wait for clients. */
+  /** Bytes buffered for clients. */
   get heldBytes(): number {
     let bytes = 0;
     for (const reads of this.#open) bytes += reads.heldBytes;
@@ -72,7 +72,7 @@ export class RoutedLog implements LogReads {
         const asked = part.map((entry, index) => ({ ...entry, currentLeaderEpoch: leaderEpochs[index] }));
         const leader = channel.client(v1.LogServiceDefinition);
         const { results } = await leader.listOffsets({ entries: asked, isolationLevel }, options);
-        // At once: one leader that is away holds up its own partitions alone.
+        // Report results immediately, so that an unavailable leader delays only its own partitions.
         part.forEach((entry, index) => {
           const result = results[index];
           if (result !== undefined && result.error === undefined) tell(entry, result);

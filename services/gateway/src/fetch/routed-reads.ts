@@ -1,19 +1,20 @@
 /**
- * What one client reads through this gateway, from many leaders. Its subscriptions become those of a FetchSession,
- * which finds leaders, moves with them and goes on where it stopped; the client sees one node that always leads.
+ * One client's reads through this gateway, from any number of leaders. The subscriptions run on a FetchSession, which
+ * finds the leaders and resumes at the same position after a leader change. To the client, the gateway looks like a
+ * node that always leads.
  *
- *   leader ── credit for what the gateway may hold ──▶ queue ── credit of the client ──▶ client
+ *   leader ── credit for the gateway's buffer ──▶ queue ── the client's credit ──▶ client
  *
  * Invariants:
- *   RRE1  the queue, and what its reader has taken and not released, hold together at most
- *         barnabas.fetch.stream.buffer.bytes, and one message more a leader
- *   RRE2  a message with batches goes out only while the client's credit is above 0, so that it is
+ *   RRE1  queued data, plus data that the reader has taken but not released, is at most
+ *         barnabas.fetch.stream.buffer.bytes plus one message per leader
+ *   RRE2  a message with batches is sent only while the client's credit is above 0, so the credit is
  *         overdrawn by at most one message
- *   RRE3  data of a subscription goes out in offset order, and nothing follows its `ended`
- *   RRE4  a subscription of a topic that is deleted, or deleted and made again, ends
+ *   RRE3  a subscription's data is sent in offset order, and nothing follows its `ended`
+ *   RRE4  a subscription ends if its topic is deleted, even if the topic is recreated
  *
- * A subscription is refused or ended with INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION,
- * INCONSISTENT_TOPIC_ID, UNKNOWN_LEADER_EPOCH, OFFSET_OUT_OF_RANGE, KAFKA_STORAGE_ERROR.
+ * A subscription is rejected or ended with INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID,
+ * UNKNOWN_LEADER_EPOCH, OFFSET_OUT_OF_RANGE or KAFKA_STORAGE_ERROR.
  */
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData, FetchLimits, FetchSubscription } from '@barnabas/client/internals';
@@ -84,7 +85,7 @@ export class RoutedReads implements PartitionReads {
     return this.#credit;
   }
 
-  /** Bytes that wait for the client. */
+  /** Bytes buffered for the client. */
   get heldBytes(): number {
     return this.#session.unreleasedBytes;
   }
@@ -134,7 +135,7 @@ export class RoutedReads implements PartitionReads {
     this.#onClose();
   }
 
-  /** Sends what is queued, as far as the client's credit and transport allow. */
+  /** Sends queued data while the client's credit and transport allow. */
   #pump(): void {
     // The sink may grant credit while it takes a message, which calls this method again.
     if (this.#isPumping) return;
@@ -178,7 +179,7 @@ export class RoutedReads implements PartitionReads {
     this.#sink(endedMessage(subscription.id, { error: errorToProto(error), diverging: divergingOf(error) }));
   }
 
-  /** What is queued for it is released. */
+  /** Closes the subscription and releases its queued data. */
   #drop(subscription: Subscription): void {
     if (!this.#subscriptions.delete(subscription)) return;
     subscription.source.close();
@@ -205,7 +206,7 @@ function limitsOf(request: v1.FetchSubscribe, maxMessageBytes: number): FetchLim
   };
 }
 
-/** The leader found that the log is not what the client has read: passed on as it came. */
+/** Passes on the leader's report that the log has diverged from what the client read. */
 function divergingOf({ facts = {} }: BarnabasError): v1.DivergingLog | undefined {
   const { divergingEpoch, divergingOffset } = facts;
   if (typeof divergingEpoch !== 'number' || typeof divergingOffset !== 'number') return undefined;

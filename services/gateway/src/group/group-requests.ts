@@ -1,16 +1,15 @@
 /**
- * The unary calls of GroupService on a gateway: each goes to the coordinator of its group, and again where
- * the failure passes, within the caller's time.
+ * The unary calls of GroupService on a gateway. Each is routed to its group's coordinator, and transient failures are
+ * retried until the caller's deadline.
  *
- *   one group            ConsumerGroupHeartbeat, StreamsGroupHeartbeat, CommitOffsets, FetchOffsets, DeleteOffsets
- *   several groups       DescribeGroups, DescribeStreamsGroups, DeleteGroups: each group at its own coordinator, all at once
- *   all groups           ListGroups: all brokers that serve; those that do not answer are in `errors`
- *   any broker           FindCoordinator
+ *   one group        ConsumerGroupHeartbeat, StreamsGroupHeartbeat, CommitOffsets, FetchOffsets, DeleteOffsets, and
+ *                    the calls for client-side assignment: JoinGroup, SyncGroup, Heartbeat, LeaveGroup
+ *   several groups   DescribeGroups, DescribeStreamsGroups, DeleteGroups: sent to all coordinators in parallel
+ *   all groups       ListGroups: sent to all unfenced brokers; those that do not respond are listed in `errors`
+ *   any broker       FindCoordinator
  *
- * Members who assign the work themselves (JoinGroup, SyncGroup, Heartbeat, LeaveGroup) are passed on as one group's.
- *
- * What a coordinator refuses travels as it does at a broker: in `error` of the answer, or of the group.
- * The calls fail with INVALID_REQUEST (too many groups) alone.
+ * As on a broker, coordinator errors are returned in the `error` field of the response or of the group. The calls
+ * themselves fail only with INVALID_REQUEST (too many groups).
  */
 import { GroupCalls } from '@barnabas/client/internals';
 import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client/internals';
@@ -31,7 +30,7 @@ const MAX_GROUPS = 10_000;
 export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
   return {
     consumerGroupHeartbeat: (request, context) => {
-      // To the coordinator the gateway is the peer. A member is described when it joins.
+      // The coordinator sees the gateway as its peer, so pass on the client's host when a member joins.
       const { clientHost = request.memberEpoch === 0 ? peerHost(context.peer) : undefined } = request;
       const located = { ...request, clientHost };
       return ask(router, request.groupId, context, emptyHeartbeat, (client, options) =>
@@ -106,7 +105,7 @@ interface Refusable {
   readonly error?: v1.Error | undefined;
 }
 
-/** One call to the coordinator of one group; a refusal is an answer. */
+/** Calls the coordinator of one group. Errors are returned in the response rather than thrown. */
 async function ask<T extends Refusable>(
   router: ClusterRouter,
   groupId: string,
@@ -147,7 +146,7 @@ async function describeGroup(router: ClusterRouter, groupId: string, context: Co
     async (client, options) => {
       const { groups } = await client.describeGroups({ groupIds: [groupId] }, options);
       group = groups[0] ?? group;
-      // The group's error becomes the call's, so that one that passes is tried again.
+      // Return the group's error as the call's error, so that retriable ones are retried.
       return { error: group.error };
     },
   );
@@ -178,7 +177,7 @@ async function deleteGroups(
   return { results };
 }
 
-/** Groups move with their coordinators: one that is met twice is of the later answer. */
+/** Two brokers may list the same group while its coordinator moves. The later response wins. */
 async function listGroups(
   router: ClusterRouter,
   request: v1.ListGroupsRequest,
@@ -193,7 +192,7 @@ async function listGroups(
         return await client.listGroups(request, { timeoutMs, signal: context.signal, onBehalfOf: context.caller });
       } catch (thrown) {
         const error = toBarnabasError(thrown);
-        // What all of them would say is the caller's.
+        // Every broker would reject an invalid request, so fail the whole call.
         if (error.errorName === 'INVALID_REQUEST') throw error;
         return { groups: [], errors: [errorToProto(unanswered(id, error))] };
       }
@@ -206,7 +205,7 @@ async function listGroups(
   };
 }
 
-/** A shard that has just moved is listed by the broker that has it now. */
+/** Ignores NOT_COORDINATOR: a shard that has just moved is listed by its new broker. */
 function isNews(error: v1.Error): boolean {
   return errorFromProto(error).errorName !== 'NOT_COORDINATOR';
 }

@@ -1,8 +1,8 @@
 /**
- * LogService/InitProducerId: any broker hands out producer ids; the next one is asked where one does
- * not answer. Asking twice only leaves an id unused.
+ * LogService/InitProducerId. Any broker can allocate a producer id, so if one does not respond, the next is tried. A
+ * duplicate request only wastes an id.
  *
- * Errors: BROKER_NOT_AVAILABLE (no broker serves), and what the last broker failed with.
+ * Errors: BROKER_NOT_AVAILABLE (no broker is serving), or the error from the last broker tried.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/log-service';

@@ -1,12 +1,11 @@
 /**
- * Each entry of a request is asked of the leader of its partition, all leaders at once, and again where the failure
- * passes: LogService/DeleteRecords, and the look-ups of ../fetch/routed-log.ts.
+ * Routes each entry of a request to its partition's leader, calling all leaders in parallel and retrying transient
+ * failures. Used by LogService/DeleteRecords and by the offset lookups in ../fetch/routed-log.ts.
  *
- * DeleteRecords fails with INVALID_REQUEST for too many entries. Each entry has its own error:
- * INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST, OFFSET_OUT_OF_RANGE (deletion
- * above the high watermark), UNKNOWN_LEADER_EPOCH (ListOffsets: the client knows a later leader than this
- * gateway), INCONSISTENT_TOPIC_ID (ListOffsets: the client means another topic), LEADER_NOT_AVAILABLE when no
- * leader answers in time, KAFKA_STORAGE_ERROR.
+ * DeleteRecords fails with INVALID_REQUEST if it has too many entries. Errors per entry: INVALID_TOPIC_EXCEPTION,
+ * UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST, OFFSET_OUT_OF_RANGE (deletion above the high watermark),
+ * UNKNOWN_LEADER_EPOCH (ListOffsets: the client's epoch is newer than the gateway's), INCONSISTENT_TOPIC_ID
+ * (ListOffsets: the topic id differs), LEADER_NOT_AVAILABLE (no leader responded in time), KAFKA_STORAGE_ERROR.
  */
 import { callLeaders } from '@barnabas/client/internals';
 import type { ClusterRouter, LeaderCall, TopicMetadata } from '@barnabas/client/internals';
@@ -49,7 +48,7 @@ export async function deleteRecords(
 
 interface LeaderCallOf<Entry extends PartitionEntry, Result extends EntryResult>
   extends Pick<LeaderCall<Entry, Result>, 'send'> {
-  /** Throws if this gateway cannot ask for the entry now; the partition exists. */
+  /** Throws if the gateway cannot route the entry now. Called only for partitions that exist. */
   readonly check?: (entry: Entry, topic: TopicMetadata) => void;
 }
 
@@ -62,7 +61,7 @@ interface PartitionEntry {
   readonly partition: number;
 }
 
-/** The outcome of each entry, in order. Entries that name an unknown partition are refused without asking a broker. */
+/** Returns the outcome of each entry, in order. Entries for unknown partitions fail without contacting a broker. */
 export async function askLeaders<Entry extends PartitionEntry, Result extends EntryResult>(
   { router, view }: LeaderRequestParts,
   entries: readonly Entry[],

@@ -1,6 +1,6 @@
 /**
- * LogService/ReadKey: asks the leader of the key's partition. Errors: those of leader-requests.ts, and what the leader
- * says.
+ * LogService/ReadKey: queries the leader of the key's partition. Errors: those of leader-requests.ts, and any that the
+ * leader returns.
  */
 import { partitionForKey } from '@barnabas/client';
 import { timeToTry } from '@barnabas/log-service';

@@ -1,9 +1,9 @@
 /**
- * TransactionService on a gateway: each call goes to the coordinator of its transactional id or to the leader
- * of its partition, and again where the failure passes, within the caller's time. Transact is a transaction of
- * the gateway's own client (packages/subscribe).
+ * TransactionService on a gateway. Each call is routed to the coordinator of its transactional id or to the leader of
+ * its partition, and transient failures are retried until the caller's deadline. Transact runs as a transaction of the
+ * gateway's own client (packages/subscribe).
  *
- * What is refused travels in `error` of the answers, as it does at a broker.
+ * As on a broker, errors are returned in the `error` field of the response.
  */
 import { callLeaders, callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
@@ -19,7 +19,7 @@ export function transactionRequests(
   router: ClusterRouter,
   transact: TransactService,
 ): Handlers<typeof v1.TransactionServiceDefinition> {
-  /** One call to the coordinator of one id; a refusal is an answer. */
+  /** Calls the coordinator of one transactional id. Errors are returned in the response rather than thrown. */
   const ask = async <T extends { error: v1.Error | undefined }>(
     transactionalId: string,
     context: Context,
@@ -120,7 +120,7 @@ async function atLeaders(
   });
 }
 
-/** Ids move with their coordinators: one that is met twice is of the later answer. */
+/** Two brokers may list the same id while its coordinator moves. The later response wins. */
 async function list(
   router: ClusterRouter,
   request: v1.ListTransactionsRequest,
