@@ -1,14 +1,14 @@
-/** What a topology or a record can be refused with. */
+/** The kinds of error that a topology or a record can cause. */
 export type StreamsErrorKind =
-  /** The topology cannot be built as described. */
+  /** The topology is invalid. */
   | 'TOPOLOGY'
-  /** Bytes of a record that its serde cannot read. */
+  /** A serde cannot deserialize a record. */
   | 'DESERIALIZATION'
-  /** A key or value that its serde cannot write. */
+  /** A serde cannot serialize a key or value. */
   | 'SERIALIZATION'
-  /** A function of the application, or one of its processors, failed. */
+  /** A user-supplied function or processor failed. */
   | 'PROCESSING'
-  /** A call that is not possible in this state or on this kind of store. */
+  /** The call is not allowed in the current state or on this kind of store. */
   | 'ILLEGAL_STATE';
 
 export class StreamsError extends Error {

@@ -1,6 +1,6 @@
 /**
- * MockProcessorContext: for tests of one processor without a topology. It records what the processor does with its context,
- * and calls nothing back: tests call punctuators themselves.
+ * MockProcessorContext, for unit testing a processor without a topology. It records the processor's calls and never
+ * invokes callbacks, so tests must call punctuators themselves.
  */
 import { StreamsError } from './errors.js';
 import type { RecordMetadata, StreamRecord } from './record.js';
@@ -12,7 +12,7 @@ import type { Cancellable, ProcessorContext, PunctuationType } from './topology/
 
 export interface CapturedForward<K, V> {
   readonly record: StreamRecord<K, V>;
-  /** Undefined: to all children. */
+  /** Undefined if the record was forwarded to all children. */
   readonly childName: string | undefined;
 }
 
@@ -53,7 +53,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     this.#forwards.push({ record, childName });
   }
 
-  /** What the processor has forwarded, in order; with a name, what that child gets. */
+  /** Returns the forwarded records in order. With a name, returns only those that this child would receive. */
   forwarded(childName?: string): readonly CapturedForward<KOut, VOut>[] {
     return this.#forwards.filter(
       (one) => childName === undefined || one.childName === undefined || one.childName === childName,
@@ -68,7 +68,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     this.#isCommitted = true;
   }
 
-  /** Whether the processor has asked for a commit. */
+  /** Whether the processor has requested a commit. */
   committed(): boolean {
     return this.#isCommitted;
   }
@@ -87,7 +87,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
     return this.#punctuators;
   }
 
-  /** Makes a store in memory for the processor to find, and returns it. */
+  /** Creates an in-memory store that the processor can look up, and returns it. */
   addStateStore<S extends StateStore>(spec: StoreSpec): S {
     const store = spec.make(new StateBuffer(EMPTY));
     this.#stores.set(spec.name, store);

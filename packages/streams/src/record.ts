@@ -1,12 +1,12 @@
-/** Records on their way through a topology, and what windows and tables make of keys and values. */
+/** The records that flow through a topology, and the key and value types of windows and tables. */
 
-/** A header; the value is bytes, as on the wire. */
+/** A record header. The value is raw bytes. */
 export interface Header {
   readonly key: string;
   readonly value: Uint8Array | null;
 }
 
-/** Where the input record stood that a record was made from; undefined for records made by punctuators. */
+/** The position of the input record from which a record was derived. Records created by punctuators have none. */
 export interface RecordMetadata {
   readonly topic: string;
   readonly partition: number;
@@ -15,7 +15,7 @@ export interface RecordMetadata {
 
 const NO_HEADERS: readonly Header[] = [];
 
-/** A record between two processors. It never changes: `with…` gives a changed copy. */
+/** An immutable record passed between processors. The `with…` methods return modified copies. */
 export class StreamRecord<K, V> {
   constructor(
     readonly key: K,
@@ -43,20 +43,20 @@ export class StreamRecord<K, V> {
   }
 }
 
-/** A span of time: `start` is inclusive, `end` exclusive, except for sessions and sliding windows, which include both. */
+/** A time range. `start` is inclusive. `end` is exclusive, except for session and sliding windows. */
 export interface Window {
   readonly start: number;
   readonly end: number;
 }
 
-/** The key of a windowed table: a key in a window. */
+/** The key of a windowed table: the original key and its window. */
 export class Windowed<K> {
   constructor(
     readonly key: K,
     readonly window: Window,
   ) {}
 
-  /** Kafka's form: `[key@start/end]`. */
+  /** Returns `[key@start/end]`, as in Kafka. */
   toString(): string {
     return `[${String(this.key)}@${this.window.start}/${this.window.end}]`;
   }
@@ -66,11 +66,11 @@ export class Windowed<K> {
 export interface Change<V> {
   readonly newValue: V | null;
   readonly oldValue: V | null;
-  /** The table has a history, and a newer value of the key already. */
+  /** The table is versioned and already has a newer value for the key. */
   readonly isLate?: boolean;
 }
 
-/** A value with the time of the newest record that it rests on. */
+/** A value with the timestamp of the latest record that contributed to it. */
 export interface ValueAndTimestamp<V> {
   readonly value: V;
   readonly timestamp: number;

@@ -1,6 +1,6 @@
 /**
- * Serdes: how keys and values become bytes. `null` never reaches one: it is a missing key or a tombstone.
- * The layouts of numbers and windowed keys are those of Kafka's own serializers.
+ * Serdes convert keys and values to and from bytes. A serde never sees `null`, which means a missing key or a
+ * tombstone. Numbers and windowed keys use the same formats as Kafka's serializers.
  */
 import { parseCalculableJson, stringifyCalculableJson } from '@barnabas/protocol';
 import { StreamsError } from './errors.js';
@@ -11,7 +11,7 @@ export interface Serde<T> {
   deserialize(bytes: Buffer): T;
 }
 
-/** A serde for each direction of a message type, as generated protobuf code offers it. */
+/** The encoder and decoder of a message type, as provided by generated protobuf code. */
 export interface MessageCodec<T> {
   encode(message: T): { finish(): Uint8Array };
   decode(bytes: Uint8Array): T;
@@ -56,7 +56,7 @@ const bytes: Serde<Uint8Array> = {
   deserialize: (value) => value,
 };
 
-/** IEEE 754, as Kafka's DoubleSerializer writes it: for every JavaScript number. */
+/** Any JavaScript number as an IEEE 754 double, compatible with Kafka's DoubleSerializer. */
 const number = fixed<number>(
   'Serdes.number',
   8,
@@ -72,8 +72,8 @@ const integer = fixed<number>(
 );
 
 /**
- * Kafka's LongSerializer: what other Kafka Streams applications write for counts. A number of which a double would lose
- * digits is calculated with as one, and written with all of them, as in JSON.
+ * A 64-bit integer, compatible with Kafka's LongSerializer, which Kafka Streams uses for counts. As with JSON, a value
+ * too large for a double acts as a double in arithmetic but is written back with all its digits.
  */
 const long = fixed<number>(
   'Serdes.long',
@@ -108,7 +108,7 @@ function json<T = unknown>(): Serde<T> {
       }
       return Buffer.from(stringifyCalculableJson(value) as string, 'utf8');
     },
-    // What a double would round is calculated with as one, and written with all its digits.
+    // A number that a double would round acts as a double in arithmetic, but is written back with all its digits.
     deserialize: (value) => parseCalculableJson(value.toString('utf8')) as T,
   };
 }
@@ -120,7 +120,7 @@ function protobuf<T>(type: MessageCodec<T>): Serde<T> {
   };
 }
 
-/** Keys of tables over time windows of `sizeMs`: the key, then the window's start. */
+/** The serde for keys in time windows of `sizeMs`. It writes the key, then the window's start. */
 function timeWindowed<K>(inner: Serde<K>, sizeMs: number): Serde<Windowed<K>> {
   return windowed(inner, 8, (own) => timeWindowed(own, sizeMs), {
     serialize: ({ key, window }) => Buffer.concat([inner.serialize(key), long.serialize(window.start)]),
@@ -132,7 +132,7 @@ function timeWindowed<K>(inner: Serde<K>, sizeMs: number): Serde<Windowed<K>> {
   });
 }
 
-/** Keys of tables over session windows: the key, the session's end, its start. */
+/** The serde for keys in session windows. It writes the key, the session's end, then its start. */
 function sessionWindowed<K>(inner: Serde<K>): Serde<Windowed<K>> {
   return windowed(inner, 16, sessionWindowed, {
     serialize: ({ key, window }) =>
@@ -179,6 +179,7 @@ function split(value: Buffer, tail: number): number {
   return value.length - tail;
 }
 
+/** The built-in serdes. */
 export const Serdes = { string, bytes, number, integer, long, bigint, json, protobuf, timeWindowed, sessionWindowed };
 
 /** For output topics without a serde: text and bytes as they are, everything else as JSON. */

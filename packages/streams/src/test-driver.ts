@@ -1,6 +1,6 @@
 /**
- * TopologyTestDriver: runs a topology for tests, at once, without a cluster (runtime/memory-topology.ts). Time is in the
- * test's hands: records carry theirs, and `advanceWallClockTime` moves the clock.
+ * TopologyTestDriver runs a topology synchronously for tests, without a cluster (runtime/memory-topology.ts). The test
+ * controls time through record timestamps and `advanceWallClockTime`.
  */
 import { StreamsError } from './errors.js';
 import type { Header } from './record.js';
@@ -14,7 +14,7 @@ import type { Topology } from './topology/graph.js';
 import type { OutputRecord } from './topology/task.js';
 
 export interface TopologyTestDriverOptions extends Partial<Omit<MemoryTopologyOptions, 'onOutput'>> {
-  /** Whether what is written to topics waits to be read as output. Default true. */
+  /** Whether output records are retained so that the test can read them. Default true. */
   readonly keepsOutputs?: boolean;
 }
 
@@ -48,7 +48,7 @@ export class TopologyTestDriver {
     this.#running = new MemoryTopology(topology, { ...options, applicationId, initialWallClockTime, onOutput });
   }
 
-  /** A topic that the topology reads. Without serdes, keys and values are text. */
+  /** Returns a handle for piping records into an input topic. Without serdes, keys and values are strings. */
   createInputTopic(topic: string): TestInputTopic<string, string>;
   createInputTopic<K = string, V = string>(topic: string, serdes: Partial<SerdesOf<K, V>>): TestInputTopic<K, V>;
   createInputTopic(topic: string, serdes: Partial<SerdesOf<unknown, unknown>> = {}): never {
@@ -60,14 +60,14 @@ export class TopologyTestDriver {
     ) as never;
   }
 
-  /** A topic that the topology writes. */
+  /** Returns a handle for reading the records that the topology writes to a topic. */
   createOutputTopic(topic: string): TestOutputTopic<string, string>;
   createOutputTopic<K = string, V = string>(topic: string, serdes: Partial<SerdesOf<K, V>>): TestOutputTopic<K, V>;
   createOutputTopic(topic: string, serdes: Partial<SerdesOf<unknown, unknown>> = {}): never {
     return new TestOutputTopic(orText(serdes), () => this.#outputOf(topic)) as never;
   }
 
-  /** Every topic that has been written to. */
+  /** Returns the names of all topics that have been written to. */
   producedTopicNames(): readonly string[] {
     return [...this.#outputs.keys()];
   }
@@ -76,17 +76,17 @@ export class TopologyTestDriver {
     this.#running.advanceWallClockTime(byMs);
   }
 
-  /** Commits all tasks, until nothing is held back any more. */
+  /** Commits all tasks repeatedly until no buffered records remain. */
   commit(): void {
     this.#running.commit();
   }
 
-  /** Resolves when all asynchronous steps have ended, and what they brought has been processed. */
+  /** Resolves when all asynchronous steps have completed and their results have been processed. */
   settled(): Promise<void> {
     return this.#running.settled();
   }
 
-  /** By their names. */
+  /** Returns all state stores by name. */
   getAllStateStores(): ReadonlyMap<string, StateStore> {
     return this.#running.stores;
   }
@@ -128,13 +128,13 @@ export class TestInputTopic<K, V> {
     private readonly send: (record: Omit<OutputRecord, 'topic' | 'partition'>) => void,
   ) {}
 
-  /** Records without a time of their own are so much later from now on. */
+  /** Advances the timestamp given to later records that do not specify one. */
   advanceTime(byMs: number): void {
     if (byMs < 0) throw new StreamsError('ILLEGAL_STATE', `time does not go back: ${byMs}`);
     this.#aheadMs += byMs;
   }
 
-  /** Each record is `advanceMs` later than the one before. */
+  /** Pipes several records, with timestamps `advanceMs` apart. */
   pipeKeyValueList(records: Iterable<readonly [key: K | null, value: V | null]>, start?: number, advanceMs = 0): void {
     let timestamp = start ?? this.now() + this.#aheadMs;
     for (const [key, value] of records) {
@@ -143,13 +143,13 @@ export class TestInputTopic<K, V> {
     }
   }
 
-  /** The same, for records without keys. */
+  /** Like `pipeKeyValueList`, for records without keys. */
   pipeValueList(values: Iterable<V | null>, start?: number, advanceMs = 0): void {
     const records = Array.from(values, (value): [null, V | null] => [null, value]);
     this.pipeKeyValueList(records, start, advanceMs);
   }
 
-  /** Runs the record through the topology before it returns, except for asynchronous steps (see `settled`). */
+  /** Runs a record through the topology before returning, except for asynchronous steps (see `settled`). */
   pipeInput(
     key: K | null,
     value: V | null,
@@ -180,7 +180,7 @@ export class TestOutputTopic<K, V> {
     return this.records().length;
   }
 
-  /** Takes the next record. Throws when there is none. */
+  /** Removes and returns the next record. Throws if there is none. */
   readRecord(): TestRecord<K, V> {
     const record = this.records().shift();
     if (record === undefined) throw new StreamsError('ILLEGAL_STATE', 'the topic has no further record');
@@ -216,7 +216,7 @@ export class TestOutputTopic<K, V> {
     return this.readRecordsToList().map(({ value }) => value);
   }
 
-  /** The last value of each key. */
+  /** Reads all remaining records and returns the last value for each key. */
   readKeyValuesToMap(): Map<K | null, V | null> {
     return new Map(this.readKeyValuesToList());
   }

@@ -1,15 +1,18 @@
-/** Kafka's extractors, for sources and as `defaultTimestampExtractor`. Without one, a record without a time is left out. */
+/**
+ * Kafka's timestamp extractors, for use in a source or as `defaultTimestampExtractor`. Without an extractor, records
+ * that have no valid timestamp are skipped.
+ */
 import { StreamsError } from './errors.js';
 import type { TimestampExtractor } from './topology/nodes.js';
 
 export const TimestampExtractors = {
-  /** The time at which the record is processed. */
+  /** Uses the processing time. */
   wallclockTimestampExtractor: () => Date.now(),
-  /** A record without a time is a failure. */
+  /** Fails on a record that has no valid timestamp. */
   failOnInvalidTimestamp: ({ timestamp }) => {
     if (timestamp >= 0) return timestamp;
     throw new StreamsError('DESERIALIZATION', `the record has the time ${timestamp}: choose another extractor`);
   },
-  /** A record without a time gets the highest one that its partition has had. */
+  /** Replaces an invalid timestamp with the highest one seen in the record's partition. */
   usePartitionTimeOnInvalidTimestamp: ({ timestamp }, partitionTime) => (timestamp >= 0 ? timestamp : partitionTime),
 } satisfies Readonly<Record<string, TimestampExtractor>>;

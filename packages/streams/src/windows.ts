@@ -1,4 +1,4 @@
-/** Kinds of windows, with Kafka's names and rules. All times are milliseconds. */
+/** Window definitions, with the names and semantics of Kafka Streams. All times are in milliseconds. */
 import { StreamsError } from './errors.js';
 import type { Window } from './record.js';
 
@@ -12,21 +12,21 @@ function notNegative(name: string, value: number): number {
   throw new StreamsError('TOPOLOGY', `${name} is a whole number of milliseconds, 0 or more, not ${value}`);
 }
 
-/** What an aggregation asks of windows whose places do not depend on records. */
+/** Windows whose boundaries do not depend on the records. */
 export interface FixedWindows {
   readonly sizeMs: number;
-  /** How long after its end a window still takes late records. */
+  /** The grace period: how long after its end a window accepts late records. */
   readonly graceMs: number;
-  /** The windows that a timestamp falls into, earliest first. */
+  /** Returns the windows that contain the timestamp, earliest first. */
   windowsFor(timestamp: number): Window[];
 }
 
-/** Windows of a fixed size: tumbling, or hopping after `advanceBy`. */
+/** Fixed-size windows. They are tumbling windows by default, and hopping windows with `advanceBy`. */
 export class TimeWindows implements FixedWindows {
   private constructor(
     readonly sizeMs: number,
     readonly advanceMs: number,
-    /** How long after its end a window still takes late records. */
+    /** The grace period: how long after its end a window accepts late records. */
     readonly graceMs: number,
   ) {}
 
@@ -48,7 +48,7 @@ export class TimeWindows implements FixedWindows {
     return new TimeWindows(this.sizeMs, advanceMs, this.graceMs);
   }
 
-  /** The windows that a timestamp falls into, earliest first. */
+  /** Returns the windows that contain the timestamp, earliest first. */
   windowsFor(timestamp: number): Window[] {
     const { sizeMs, advanceMs } = this;
     const found: Window[] = [];
@@ -58,21 +58,21 @@ export class TimeWindows implements FixedWindows {
   }
 }
 
-/** The last moment that a date of JavaScript has. */
+/** The maximum value of a JavaScript Date. */
 const END_OF_TIME = 8.64e15;
 
-/** One window that never closes: all records from its start on. */
+/** A single window that never closes and contains all records from its start. */
 export class UnlimitedWindows implements FixedWindows {
   readonly graceMs = 0;
 
   private constructor(readonly startMs: number) {}
 
-  /** From the beginning of time. */
+  /** Returns a window that starts at timestamp 0. */
   static of(): UnlimitedWindows {
     return new UnlimitedWindows(0);
   }
 
-  /** Records that are older than this are left out. */
+  /** Sets the window's start. Older records are ignored. */
   startOn(startMs: number): UnlimitedWindows {
     return new UnlimitedWindows(notNegative('the start of a window', startMs));
   }
@@ -86,7 +86,7 @@ export class UnlimitedWindows implements FixedWindows {
   }
 }
 
-/** Windows around each record: every set of records that lie within `timeDifferenceMs` of each other. */
+/** Windows aligned to records: one for each distinct set of records within `timeDifferenceMs` of each other. */
 export class SlidingWindows {
   private constructor(
     readonly timeDifferenceMs: number,
@@ -105,7 +105,7 @@ export class SlidingWindows {
   }
 }
 
-/** Windows that grow while records of their key keep coming, and end after a gap without any. */
+/** Per-key windows that grow while records keep arriving, and close after a gap of inactivity. */
 export class SessionWindows {
   private constructor(
     readonly inactivityGapMs: number,
@@ -121,7 +121,7 @@ export class SessionWindows {
   }
 }
 
-/** How far apart two records may be to be joined: the other record's time is within [time - before, time + after]. */
+/** The window of a stream-stream join. A record at `time` joins records within [time - before, time + after]. */
 export class JoinWindows {
   private constructor(
     readonly beforeMs: number,
@@ -138,12 +138,12 @@ export class JoinWindows {
     return new JoinWindows(difference, difference, notNegative('a grace period', graceMs));
   }
 
-  /** The other record may be this much earlier. */
+  /** Sets how much earlier the other record may be. */
   before(beforeMs: number): JoinWindows {
     return this.#checked(beforeMs, this.afterMs);
   }
 
-  /** The other record may be this much later. */
+  /** Sets how much later the other record may be. */
   after(afterMs: number): JoinWindows {
     return this.#checked(this.beforeMs, afterMs);
   }
@@ -152,7 +152,7 @@ export class JoinWindows {
     return this.beforeMs + this.afterMs;
   }
 
-  /** The same rule, seen from the other stream. */
+  /** Returns the same window from the other stream's point of view. */
   reversed(): JoinWindows {
     return new JoinWindows(this.afterMs, this.beforeMs, this.graceMs);
   }

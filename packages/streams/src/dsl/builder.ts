@@ -1,4 +1,4 @@
-/** StreamsBuilder: where a topology begins. */
+/** StreamsBuilder, the entry point of the Streams DSL, and the Stores factory. */
 import { StreamsError } from '../errors.js';
 import { tableSource } from '../processors/table-steps.js';
 import { storeView } from '../processors/table-view.js';
@@ -21,15 +21,15 @@ const TEXT = Serdes.string as AnySerde;
 
 export interface StreamsBuilderOptions {
   /**
-   * Saves topics. `reuse.ktable.source.topics`: the store of a table that is read from a topic has no changelog, and is
-   * restored from that topic. `merge.repartition.topics`: operators on the same stream, with the same serdes, share a
-   * repartition topic. `all` is these two. A running application must be reset when this changes. Default `none`
-   * (topology.optimization).
+   * Optimizations that reduce the number of internal topics. `reuse.ktable.source.topics` restores a source table's
+   * store from its input topic instead of a changelog. `merge.repartition.topics` lets operators on the same stream,
+   * with the same serdes, share a repartition topic. `all` enables these two. Changing this option requires an
+   * application reset. Default `none` (topology.optimization).
    *
-   * The others must be named, since applications that run with `all` have other topics and stores.
-   * `single.store.self.join`: an inner join of a stream with itself keeps one store, not two.
-   * `merge.repartition.topics.across.steps`: operators share a topic also where steps that keep the key, such as filter
-   * and mapValues, lie between them and the change of the key, as with Kafka's `merge.repartition.topics`.
+   * Two more optimizations must be listed explicitly, because they would change the topics and stores of applications
+   * that run with `all`. `single.store.self.join` uses one store instead of two for an inner self-join of a stream.
+   * `merge.repartition.topics.across.steps` also shares a topic when key-preserving operators, such as filter and
+   * mapValues, follow the key change, as Kafka's `merge.repartition.topics` does.
    */
   readonly topologyOptimization?: 'none' | 'all' | readonly Optimization[];
 }
@@ -52,6 +52,26 @@ function optimizationsOf({ topologyOptimization: given = 'none' }: StreamsBuilde
   );
 }
 
+/**
+ * Builds a topology from streams and tables. Run the result with `Streams`, or test it with `TopologyTestDriver`.
+ *
+ * @example
+ * ```ts
+ * import { Streams, StreamsBuilder } from '@barnabas/streams';
+ *
+ * const builder = new StreamsBuilder();
+ * builder
+ *   .stream('lines')
+ *   .mapValues((line) => line.toUpperCase())
+ *   .to('uppercase-lines');
+ *
+ * const streams = new Streams(builder.build(), {
+ *   applicationId: 'uppercase',
+ *   client: { bootstrap: '127.0.0.1:7600' },
+ * });
+ * await streams.start();
+ * ```
+ */
 export class StreamsBuilder {
   readonly #build: Build;
 
@@ -60,8 +80,9 @@ export class StreamsBuilder {
   }
 
   /**
-   * The records of one topic or several, or of all whose whole name matches a pattern, also of those that are made later.
-   * Keys and values without a serde are text. The same topics, or the same pattern, may be read by several streams.
+   * Creates a stream from one or more topics, or from all topics whose full name matches a pattern, including topics
+   * created later. Keys and values are strings unless serdes are given. Several streams may read the same topics or the
+   * same pattern.
    */
   stream(topics: string | readonly string[] | RegExp): KStream<string, string>;
   stream<K = string, V = string>(
@@ -82,7 +103,10 @@ export class StreamsBuilder {
     }) as never;
   }
 
-  /** The newest value of each key of a topic. It is kept in a store where an operator needs it, or when it is named. */
+  /**
+   * Creates a table of the latest value for each key in a topic. It is materialized in a state store if it is named or
+   * an operator needs it.
+   */
   table(topic: string): KTable<string, string> & WithDeletions;
   table<K = string, V = string>(
     topic: string,
@@ -112,7 +136,7 @@ export class StreamsBuilder {
     ) as never;
   }
 
-  /** A table that every instance keeps whole. */
+  /** Creates a table that is fully replicated to every instance. */
   globalTable(topic: string): GlobalKTable<string, string>;
   globalTable<K = string, V = string>(
     topic: string,
@@ -132,15 +156,15 @@ export class StreamsBuilder {
     return new GlobalKTable(storeView(name), name) as never;
   }
 
-  /** Adds a store for processors of the application; they name it when they are added. */
+  /** Adds a state store for custom processors. A processor connects to it by listing its name. */
   addStateStore(store: StoreSpec): this {
     this.#build.topology.addStateStore(store);
     return this;
   }
 
   /**
-   * A store of the application that every instance keeps whole: the processor puts each record of the topic into it, and
-   * does nothing else. All processors may read it.
+   * Adds a state store that is fully replicated to every instance. The supplied processor must only write each record
+   * of the topic to the store. Any processor may read the store.
    */
   addGlobalStore<K = string, V = string>(
     store: StoreSpec,
@@ -157,8 +181,8 @@ export class StreamsBuilder {
   }
 
   /**
-   * A store that the application only reads (KIP-813), of the topic's partition that a task has. It has no changelog: the
-   * processor puts each record of the topic into it, and does nothing else.
+   * Adds a read-only state store (KIP-813), in which each task holds its own partition of the topic. The store has no
+   * changelog. The supplied processor must only write each record of the topic to the store.
    */
   addReadOnlyStateStore<K = string, V = string>(
     store: StoreSpec,
@@ -175,18 +199,19 @@ export class StreamsBuilder {
     return this;
   }
 
+  /** Returns the finished topology. */
   build(): Topology {
     return this.#build.finish();
   }
 }
 
-/** A serde that the source lacks is that of its store, as in Kafka Streams, or else that of text. */
+/** As in Kafka Streams, a source without a serde uses that of its store. The fallback is the string serde. */
 function optionsOf(consumed: AnySettings, stored: AnyMaterialized = {}): SourceOptions {
   const { key = stored.key ?? TEXT, value = stored.value ?? TEXT, timestampExtractor, offsetReset } = consumed;
   return { key, value, timestampExtractor, offsetReset };
 }
 
-/** Stores for processors of the application. */
+/** Factories for the state stores of custom processors. */
 export const Stores = {
   keyValueStore: <K, V>(
     name: string,
@@ -194,7 +219,7 @@ export const Stores = {
     value: Serde<V>,
     options: { readonly logging?: Logging } = {},
   ): StoreSpec => new Build().keyValueStore(name, options as AnyMaterialized, { key, value } as never),
-  /** A store that knows each key's value of a time, for as long as its history goes. */
+  /** A store that can look up a key's value as of any time within its history retention. */
   versionedKeyValueStore: <K, V>(
     name: string,
     key: Serde<K>,

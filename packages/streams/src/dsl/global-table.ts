@@ -1,10 +1,10 @@
-/** GlobalKTable: a table that every instance has whole, so that a stream can be joined with it by any key. */
+/** GlobalKTable: a table that is fully replicated to every instance, so a stream can join it on any key. */
 import type { TableView } from '../processors/table-view.js';
 
 export class GlobalKTable<K, V> {
   /** @internal */
   readonly isGlobal = true;
-  /** Keeps the types of keys and values apart. */
+  /** Exists only so that the compiler checks the key and value types. */
   declare protected readonly types: [K, V];
 
   /** @internal */

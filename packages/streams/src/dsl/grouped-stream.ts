@@ -1,4 +1,4 @@
-/** Streams grouped by key, one or several (cogroup), and their aggregations: plain, in time windows, sliding windows, sessions. */
+/** Grouped and cogrouped streams and their aggregations: non-windowed, or over time, sliding or session windows. */
 import { aggregate, aggregateSessions, aggregateWindows, reduction } from '../processors/aggregations.js';
 import type { Aggregation, EmitStrategy, SessionMerger } from '../processors/aggregations.js';
 import { aggregateSliding } from '../processors/sliding-windows.js';
@@ -140,6 +140,7 @@ function addPlain<K, A>(build: Build, groups: readonly Group[], materialized: Ma
 
 const sameKey = (key: AnySerde): AnySerde => key;
 
+/** A stream grouped by key for aggregation, as returned by `groupByKey` and `groupBy`. */
 export class KGroupedStream<K, V> {
   /** @internal */
   constructor(
@@ -152,7 +153,7 @@ export class KGroupedStream<K, V> {
     return this.#aggregate(COUNT, counted(materialized));
   }
 
-  /** Combines the values of a key to one of the same type. */
+  /** Combines the values of each key into one value of the same type. */
   reduce(reducer: Reducer<V>, materialized: Materialized<K, V> = {}): KTable<K, V> {
     const value = materialized.value ?? (this.state.value as never);
     return this.#aggregate(reduction(reducer as never), { ...materialized, value });
@@ -176,7 +177,7 @@ export class KGroupedStream<K, V> {
     return new TimeWindowedKStream(this.build, this.state, this.name, windows, 'on-window-update');
   }
 
-  /** Aggregates several grouped streams into one table, each with an aggregator of its own. */
+  /** Starts a cogroup, which aggregates several grouped streams into one table. Each stream has its own aggregator. */
   cogroup<A>(aggregator: Aggregator<K, V, A>): CogroupedKStream<K, A> {
     return new CogroupedKStream<K, A>(this.build, []).cogroup(this, aggregator);
   }
@@ -201,7 +202,7 @@ export class TimeWindowedKStream<K, V> {
     private readonly emit: EmitStrategy,
   ) {}
 
-  /** Whether results leave with every update, or once when their window closes. */
+  /** Chooses whether to emit a result on every update, or once when its window closes. */
   emitStrategy(emit: EmitStrategy): TimeWindowedKStream<K, V> {
     if (emit === 'on-window-close' && this.windows instanceof UnlimitedWindows)
       throw new StreamsError('TOPOLOGY', 'an unlimited window never closes: its results leave with every update');
@@ -231,7 +232,7 @@ export class TimeWindowedKStream<K, V> {
   }
 }
 
-/** Sessions whose results leave once: none of them goes any more. */
+/** A session-windowed stream that emits only final results, so its tables have no deletions. */
 export interface FinalSessionsKStream<K, V> {
   count(materialized?: Materialized<K, number>): KTable<Windowed<K>, number>;
   reduce(reducer: Reducer<V>, materialized?: Materialized<K, V>): KTable<Windowed<K>, V>;
@@ -243,7 +244,7 @@ export interface FinalSessionsKStream<K, V> {
   ): KTable<Windowed<K>, A>;
 }
 
-/** A session that is merged into another one goes. */
+/** A grouped stream in session windows. A session that is merged into another is deleted from the result. */
 export class SessionWindowedKStream<K, V> {
   /** @internal */
   constructor(
@@ -254,7 +255,7 @@ export class SessionWindowedKStream<K, V> {
     private readonly emit: EmitStrategy,
   ) {}
 
-  /** Whether results leave with every update, or once when their session is over. */
+  /** Chooses whether to emit a result on every update, or once when its session closes. */
   emitStrategy(emit: 'on-window-close'): FinalSessionsKStream<K, V> & SessionWindowedKStream<K, V>;
   emitStrategy(emit: EmitStrategy): SessionWindowedKStream<K, V>;
   emitStrategy(emit: EmitStrategy): SessionWindowedKStream<K, V> {
@@ -271,7 +272,7 @@ export class SessionWindowedKStream<K, V> {
     return this.#aggregate(reduction(reducer as never), merge, { ...materialized, value });
   }
 
-  /** `merger` combines the aggregates of sessions that a late record has joined. */
+  /** `merger` combines the aggregates of sessions that are merged by an out-of-order record. */
   aggregate<A>(
     initializer: () => A,
     aggregator: Aggregator<K, V, A>,
@@ -291,7 +292,7 @@ export class SessionWindowedKStream<K, V> {
   }
 }
 
-/** Several grouped streams on their way into one table. */
+/** Several grouped streams that are aggregated into one table. */
 export class CogroupedKStream<K, A> {
   /** @internal */
   constructor(
@@ -346,7 +347,7 @@ export interface TimeWindowedCogroupedKStream<K, A> {
 }
 
 export interface SessionWindowedCogroupedKStream<K, A> {
-  /** `merger` combines the aggregates of sessions that a late record has joined. */
+  /** `merger` combines the aggregates of sessions that are merged by an out-of-order record. */
   aggregate(
     initializer: () => A,
     merger: (key: K, first: A, second: A) => A,

@@ -1,22 +1,25 @@
-/** What callers may say about each operator, under Kafka Streams' names. Everything is optional unless a type needs it. */
+/** Operator options, named as in Kafka Streams. All are optional unless a type requires them. */
 import type { TimestampExtractor } from '../topology/nodes.js';
 import type { BufferLimit, Suppression } from '../processors/suppress.js';
 import type { Serde } from '../serdes.js';
 
-/** How keys and values are read or written where they leave the process. */
+/** The serdes for keys and values. */
 export interface SerdePair<K, V> {
   readonly key?: Serde<K> | undefined;
   readonly value?: Serde<V> | undefined;
 }
 
 interface Named {
-  /** Names the operator in descriptions and internal topics, so that these stay when the topology changes around it. */
+  /**
+   * The operator's name in topology descriptions and internal topics. Set it to keep them stable when the topology
+   * changes.
+   */
   readonly name?: string | undefined;
 }
 
 export type Logging = boolean | Readonly<Record<string, string>>;
 
-/** Of a source. Without serdes, keys and values are text. */
+/** Options of a source. Without serdes, keys and values are strings. */
 export interface Consumed<K, V> extends Named {
   readonly key: Serde<K>;
   readonly value: Serde<V>;
@@ -24,78 +27,87 @@ export interface Consumed<K, V> extends Named {
   readonly offsetReset?: 'earliest' | 'latest' | undefined;
 }
 
-/** The options of a source as callers give them. A serde that is left out is that of text. */
+/** Source options as passed by callers. An omitted serde defaults to the string serde. */
 export interface SourceSettings<K, V> extends SerdePair<K, V>, Omit<Consumed<K, V>, 'key' | 'value'> {}
 
-/** Of a sink. Without serdes, those of the stream; without them, text and bytes as they are and the rest as JSON. */
+/**
+ * Options of a sink. The serdes default to those of the stream. If it has none, strings and bytes are written unchanged
+ * and other values as JSON.
+ */
 export interface Produced<K, V> extends SerdePair<K, V>, Named {
   readonly partitioner?: ((topic: string, key: K, value: V | null, partitions: number) => number) | undefined;
 }
 
-/** Of a grouping, whose records may pass through a repartition topic. Without serdes, text as it is and the rest as JSON. */
+/**
+ * Options of a grouping, which may need a repartition topic. Without serdes, strings are written unchanged and other
+ * values as JSON.
+ */
 export interface Grouped<K, V> extends SerdePair<K, V>, Named {}
 
 /**
- * Of a state store. Without serdes, those of the stream; without them, text as it is and the rest as JSON. A filtered,
- * mapped or joined table has a store of its own only if it is named.
+ * Options of a state store. The serdes default to those of the stream. If it has none, strings are stored unchanged and
+ * other values as JSON. A filtered, mapped or joined table has its own store only if it is named.
  */
 export interface Materialized<K, V> extends SerdePair<K, V> {
-  /** Also the name by which the store is queried. */
+  /** The store's name, which interactive queries also use. */
   readonly name?: string | undefined;
-  /** How long windows are kept, at least their size and grace, which is the default. */
+  /** How long windows are retained. The minimum and default is the window size plus the grace period. */
   readonly retentionMs?: number | undefined;
   /**
-   * Keeps earlier values of each key for so long: a versioned table. A stream that is joined with it meets the value of
-   * each record's time, and late updates change no newer result.
+   * Makes the table versioned, retaining earlier values of each key for this long. A stream-table join then uses the
+   * value as of each record's timestamp, and out-of-order updates do not change newer results.
    */
   readonly historyRetentionMs?: number | undefined;
-  /** False: no changelog topic; a lost store begins empty. Or topic configuration that a new changelog gets. */
+  /**
+   * `false` disables the changelog topic, so a lost store restarts empty. An object sets the topic configuration of a
+   * new changelog.
+   */
   readonly logging?: Logging | undefined;
-  /** False: each update leaves at once, also where `statestoreCacheMaxBytes` lets those of other tables wait. */
+  /** `false` forwards each update immediately, even if `statestoreCacheMaxBytes` enables caching for other tables. */
   readonly caching?: boolean | undefined;
 }
 
-/** Of a join: serdes for what is repartitioned or kept for the other side. */
+/** Options of a join, including the serdes for records that are repartitioned or buffered. */
 export interface Joined<K, V1, V2> extends Named {
   readonly key?: Serde<K> | undefined;
   readonly value?: Serde<V1> | undefined;
   readonly otherValue?: Serde<V2> | undefined;
   /**
-   * With a versioned table: a record waits for so long, in stream time, and then meets the value of its own time, with
-   * updates that came late. At most the table's `historyRetentionMs`.
+   * For joins with a versioned table: buffers each record for this much stream time before looking up the value as of
+   * its timestamp, so that late table updates are included. At most the table's `historyRetentionMs`.
    */
   readonly gracePeriodMs?: number | undefined;
 }
 
-/** Of records that are printed. */
+/** Options of `KStream.print`. */
 export interface Printed<K, V> extends Named {
-  /** Stands before each record; the operator's name if absent. */
+  /** Printed before each record. Default: the operator's name. */
   readonly label?: string | undefined;
-  /** Default: key and value, with a comma between them. */
+  /** Formats a record. Default: the key and value, separated by a comma. */
   readonly keyValueMapper?: ((key: K, value: V) => string) | undefined;
-  /** Default: the standard output. */
+  /** Writes a line. Default: standard output. */
   readonly write?: ((line: string) => void) | undefined;
 }
 
-/** Of a join of tables by foreign key. */
+/** Options of a foreign-key table join. */
 export interface TableJoined extends Named {}
 
 export interface Repartitioned<K, V> extends Produced<K, V> {
-  /** Partitions of the topic; as many as the largest source topic if absent. */
+  /** The topic's partition count. Default: that of the largest source topic. */
   readonly partitions?: number | undefined;
 }
 
 const UNBOUNDED: BufferLimit = { whenFull: 'shut-down' };
 
-/** When a suppressed table lets its updates out. */
+/** Suppression strategies for `KTable.suppress`. */
 export const Suppressed = {
-  /** One final result for each window, once it takes no more records. */
+  /** Emits one final result for each window, when the window closes. */
   untilWindowCloses: (limit: BufferLimit = UNBOUNDED, name?: string): Omit<Suppression, 'waitMs'> => ({
     kind: 'window-closes',
     limit,
     name,
   }),
-  /** The newest update of each key, at most one within this time. */
+  /** Emits the latest update for each key, at most once per `waitMs`. */
   untilTimeLimit: (waitMs: number, limit: BufferLimit = { whenFull: 'emit-early' }, name?: string): Suppression => ({
     kind: 'time-limit',
     waitMs,

@@ -1,4 +1,4 @@
-/** KStream: an endless stream of records, and what can be made of it. */
+/** KStream: an unbounded stream of records, and its operators. */
 import { StreamsError } from '../errors.js';
 import * as steps from '../processors/stream-steps.js';
 import type { KeyValue, MaybePromise } from '../processors/stream-steps.js';
@@ -22,6 +22,7 @@ import type { Grouped, Joined, Materialized, Printed, Produced, Repartitioned } 
 import { streamToTable } from './table.js';
 import type { KTable } from './table.js';
 
+/** An unbounded stream of key-value records. Create one with `StreamsBuilder.stream`. */
 export class KStream<K, V> {
   /** @internal */
   constructor(
@@ -31,7 +32,7 @@ export class KStream<K, V> {
     readonly state: StreamState,
   ) {}
 
-  /** Keeps the records for which the predicate holds. */
+  /** Keeps the records that match the predicate. */
   filter(predicate: (key: K, value: V) => MaybePromise<boolean>, name?: string): KStream<K, V> {
     return this.#same('KSTREAM-FILTER-', name, () => steps.filter(predicate, true));
   }
@@ -40,7 +41,7 @@ export class KStream<K, V> {
     return this.#same('KSTREAM-FILTER-', name, () => steps.filter(predicate, false));
   }
 
-  /** A new key and value for each record. Changing only values with `mapValues` saves a repartition topic later. */
+  /** Maps each record to a new key and value. If only values change, use `mapValues` to avoid a later repartition. */
   map<K2, V2>(mapper: (key: K, value: V) => MaybePromise<KeyValue<K2, V2>>, name?: string): KStream<K2, V2> {
     return this.#changed<K2, V2>('KSTREAM-MAP-', name, () => steps.map(mapper), { key: undefined, value: undefined });
   }
@@ -54,7 +55,7 @@ export class KStream<K, V> {
     return this.#changed<K2, V>('KSTREAM-KEY-SELECT-', name, () => steps.selectKey(mapper), { key: undefined });
   }
 
-  /** Any number of records for each. */
+  /** Maps each record to zero or more records. */
   flatMap<K2, V2>(
     mapper: (key: K, value: V) => MaybePromise<Iterable<KeyValue<K2, V2>>>,
     name?: string,
@@ -70,17 +71,17 @@ export class KStream<K, V> {
     return this.#changed<K, V2>('KSTREAM-FLATMAPVALUES-', name, supply, { value: undefined });
   }
 
-  /** Looks at each record and passes it on as it is. */
+  /** Calls `action` for each record and forwards the record unchanged. */
   peek(action: (key: K, value: V) => unknown, name?: string): KStream<K, V> {
     return this.#same('KSTREAM-PEEK-', name, () => steps.peek(action));
   }
 
-  /** Ends the stream in a function. */
+  /** Calls `action` for each record. This is a terminal operation. */
   foreach(action: (key: K, value: V) => unknown, name?: string): void {
     this.#add('KSTREAM-FOREACH-', name, () => steps.foreach(action));
   }
 
-  /** Ends the stream in lines of text, for a look at it. */
+  /** Prints each record as a line of text, for debugging. This is a terminal operation. */
   print(printed: Printed<K, V> = {}): void {
     const node = this.build.named(printed.name, 'KSTREAM-PRINTER-');
     const { label = node, keyValueMapper = (key, value) => `${textOf(key)}, ${textOf(value)}` } = printed;
@@ -89,7 +90,7 @@ export class KStream<K, V> {
     this.build.topology.addProcessor(node, () => steps.foreach(action), this.state.node);
   }
 
-  /** The records of both streams, in no order between the two. */
+  /** Merges two streams. There is no ordering guarantee between records from different streams. */
   merge(other: KStream<K, V>, name?: string): KStream<K, V>;
   merge<V2>(other: KStream<K, V2>, name?: string): KStream<K, V | V2>;
   merge(other: KStream<K, V>, name?: string): KStream<K, V> {
@@ -105,12 +106,12 @@ export class KStream<K, V> {
     });
   }
 
-  /** Splits the stream: each record goes to the first branch whose predicate holds. */
+  /** Splits the stream into branches. Each record goes to the first branch whose predicate matches. */
   split(name?: string): BranchedKStream<K, V> {
     return new BranchedKStream(this, this.build.named(name, 'KSTREAM-BRANCH-'));
   }
 
-  /** Writes the stream to a topic, or to one that is chosen for each record. */
+  /** Writes the stream to a fixed topic, or to a topic that a function chooses for each record. */
   to(topic: string | ((record: StreamRecord<K, V>) => string), produced: Produced<K, V> = {}): void {
     const { build, state } = this;
     const key = (produced.key ?? outsideSerde(state.key) ?? plainSerde) as AnySerde;
@@ -119,7 +120,7 @@ export class KStream<K, V> {
     build.topology.addSink(build.named(produced.name, 'KSTREAM-SINK-'), topic as never, options, state.node);
   }
 
-  /** Sends the records through an internal topic, by their current key. Records without a key are dropped. */
+  /** Repartitions the stream by its current key through an internal topic. Records without a key are dropped. */
   repartition(repartitioned: Repartitioned<K, V> = {}): KStream<K, V> {
     const { name, partitions, partitioner } = repartitioned;
     const from = this.#withSerdes(repartitioned);
@@ -130,7 +131,10 @@ export class KStream<K, V> {
     );
   }
 
-  /** The newest value of each key; null values delete. `name` is that of the operator, and of its repartition topic. */
+  /**
+   * Converts the stream to a table of the latest value per key. A null value deletes its key. `name` names the operator
+   * and its repartition topic.
+   */
   toTable(materialized: Materialized<K, V> = {}, name?: string): KTable<K, V> {
     return streamToTable(this, materialized, name);
   }
@@ -143,7 +147,10 @@ export class KStream<K, V> {
     return this.selectKey(mapper).groupByKey(grouped);
   }
 
-  /** Joins records of the same key whose times lie within the window; with a table, the table's value of the moment. */
+  /**
+   * Inner join. With a stream, joins records that have the same key and whose timestamps are within the window. With a
+   * table, joins each record with the table's current value.
+   */
   join<V2, R>(
     other: KStream<K, V2>,
     joiner: (value: V, other: V2, key: K) => R,
@@ -164,7 +171,7 @@ export class KStream<K, V> {
     return this.#join('inner', other, second, third, fourth) as never;
   }
 
-  /** Like `join`, and records of this stream without a partner come out with null in its place. */
+  /** Like `join`, but records of this stream that have no match are joined with null. */
   leftJoin<V2, R>(
     other: KStream<K, V2>,
     joiner: (value: V, other: V2 | null, key: K) => R,
@@ -185,7 +192,7 @@ export class KStream<K, V> {
     return this.#join('left', other, second, third, fourth) as never;
   }
 
-  /** Like `leftJoin`, for the records of both streams. */
+  /** Like `leftJoin`, but unmatched records of either stream are joined with null. */
   outerJoin<V2, R>(
     other: KStream<K, V2>,
     joiner: (value: V | null, other: V2 | null, key: K) => R,
@@ -195,7 +202,7 @@ export class KStream<K, V> {
     return this.#joinStream('outer', other as never, joiner as never, windows, joined as never) as never;
   }
 
-  /** A processor of the application, with the stores that it names. */
+  /** Applies a custom processor, connected to the state stores listed in `stores`. */
   process<K2, V2>(
     supply: () => Processor<K, V, K2, V2>,
     options: { readonly name?: string; readonly stores?: readonly string[] } = {},
@@ -208,7 +215,7 @@ export class KStream<K, V> {
     return next;
   }
 
-  /** Like `process`, for processors that leave the key as it is. */
+  /** Like `process`, for processors that do not change the key. */
   processValues<V2>(
     supply: () => Processor<K, V, K, V2>,
     options: { readonly name?: string; readonly stores?: readonly string[] } = {},
@@ -414,13 +421,13 @@ export class KStream<K, V> {
   }
 }
 
-/** For people: texts as they are, windowed keys as Kafka writes them, the rest as JSON. */
+/** Formats a value for display: strings unchanged, windowed keys in Kafka's format, and other values as JSON. */
 function textOf(value: unknown): string {
   if (value instanceof Windowed) return value.toString();
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
-/** A stream that is being split. Branches are asked in the order in which they were added. */
+/** The result of `KStream.split`. Branch predicates are evaluated in the order in which they were added. */
 export class BranchedKStream<K, V> {
   readonly #branches: {
     readonly predicate: (key: never, value: never) => MaybePromise<boolean>;
@@ -438,19 +445,19 @@ export class BranchedKStream<K, V> {
     stream.build.topology.addProcessor(node, supply, stream.state.node);
   }
 
-  /** A branch for the records for which the predicate holds; named by number unless a name is given. */
+  /** Adds a branch for the records that match the predicate. The default name is the branch's number. */
   branch(predicate: (key: K, value: V) => MaybePromise<boolean>, name?: string): this {
     this.#branches.push({ predicate, child: this.#add(name ?? String(this.#branches.length + 1)) });
     return this;
   }
 
-  /** The branch of all other records. Returns every branch by its name. */
+  /** Adds a branch for all unmatched records, and returns all branches by name. */
   defaultBranch(name = '0'): ReadonlyMap<string, KStream<K, V>> {
     this.#default = this.#add(name);
     return this.#streams;
   }
 
-  /** Drops all other records. Returns every branch by its name. */
+  /** Drops unmatched records, and returns all branches by name. */
   noDefaultBranch(): ReadonlyMap<string, KStream<K, V>> {
     return this.#streams;
   }

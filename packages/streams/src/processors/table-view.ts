@@ -28,13 +28,13 @@ export interface TableTraits {
 }
 
 /**
- * Makes the values of a table from those of another one, with the help of stores (Kafka's ValueTransformerWithKey). Each
- * task has its own, and so has each join that looks keys up in a table without a store.
+ * Transforms the values of a table with access to state stores (Kafka's ValueTransformerWithKey). Each task has its own
+ * instance, as does each join that looks up keys in the unmaterialized result.
  */
 export interface ValueTransformerWithKey<K, V, V2> {
   /** Called once, before the first value. */
   init?(context: Omit<ProcessorContext<never, never>, 'forward'>): void;
-  /** `value` is null where a row is deleted or missing. Null means that the new table has no such row. */
+  /** `value` is null if the row is deleted or missing. Return null to omit the row from the new table. */
   transform(key: K, value: V | null): V2 | null | undefined;
 }
 

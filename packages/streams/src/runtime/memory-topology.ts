@@ -1,9 +1,10 @@
 /**
- * A topology that runs in this process alone, without a cluster: its state is in memory, and goes with it. SQL answers
- * EMIT CHANGES by it, and tests use it through TopologyTestDriver.
+ * Runs a topology in this process, without a cluster. State is held in memory and is not persisted. SQL uses it for
+ * EMIT CHANGES, and tests use it through TopologyTestDriver.
  *
- * Each topic has one partition. A record passes the whole topology before `take` returns, except for asynchronous steps.
- * What the topology writes to a topic that it also reads comes back in. The clock is the caller's.
+ * Each topic has one partition. A record passes through the whole topology before `take` returns, except for
+ * asynchronous steps. Records written to a topic that the topology also reads are fed back in. The caller controls the
+ * clock.
  */
 import { StreamsError } from '../errors.js';
 import type { StateReader } from '../state/state-buffer.js';
@@ -18,21 +19,21 @@ import { CacheMemory } from '../topology/update-cache.js';
 
 export interface MemoryTopologyOptions {
   readonly applicationId: string;
-  /** The wall clock at the beginning, in milliseconds since the Unix epoch. */
+  /** The initial wall-clock time, in milliseconds since the Unix epoch. */
   readonly initialWallClockTime: number;
-  /** Default: every failure ends the topology. */
+  /** Default: any failure stops the topology. */
   readonly onFailure?: FailureHandler | undefined;
   /** As in `StreamsOptions`. */
   readonly deadLetterTopic?: string | undefined;
-  /** Told of each record that is written to a topic. */
+  /** Called for each record that is written to a topic. */
   readonly onOutput?: (record: OutputRecord) => void;
   /** As in `StreamsOptions`. */
   readonly defaultTimestampExtractor?: TimestampExtractor | undefined;
-  /** As in `StreamsOptions`. It shows with `commitsEachRecord: false`. */
+  /** As in `StreamsOptions`. It has a visible effect only with `commitsEachRecord: false`. */
   readonly statestoreCacheMaxBytes?: number | undefined;
-  /** False: only `commit` does, so that processors with a `flush` hold back what they do in an application. Default true. */
+  /** If false, only `commit` commits, so processors with a `flush` buffer as they do in production. Default true. */
   readonly commitsEachRecord?: boolean | undefined;
-  /** What all stores may hold together, keys and values; a record that takes them beyond it throws. Default: no limit. */
+  /** Maximum total size of the keys and values in all stores. A record that exceeds it throws. Default: no limit. */
   readonly maxStateBytes?: number | undefined;
 }
 
@@ -132,7 +133,7 @@ export class MemoryTopology {
     return this.#now;
   }
 
-  /** By their names. */
+  /** All state stores by name. */
   get stores(): ReadonlyMap<string, StateStore> {
     return new Map(this.#tasks.flatMap(({ stores }) => [...stores]));
   }
@@ -163,7 +164,7 @@ export class MemoryTopology {
     this.#drain();
   }
 
-  /** Commits all tasks, until nothing is held back any more. */
+  /** Commits all tasks repeatedly until no buffered records remain. */
   commit(): void {
     do {
       this.#drain();
@@ -171,7 +172,7 @@ export class MemoryTopology {
     } while (this.#queue.size > 0);
   }
 
-  /** Resolves when all asynchronous steps have ended, and what they brought has been processed. */
+  /** Resolves when all asynchronous steps have completed and their results have been processed. */
   async settled(): Promise<void> {
     while (this.#tasks.some(({ pending }) => pending > 0) || this.#queue.size > 0) {
       for (const task of this.#tasks) {

@@ -1,136 +1,159 @@
-/** What an application says about itself. Names are those of Kafka Streams in camel case; times are milliseconds. */
+/** Application settings. Names are those of Kafka Streams in camel case, and times are in milliseconds. */
 import type { ClientOptions } from '@barnabas/client';
 import type { StoreFactory } from '@barnabas/store';
 import type { TimestampExtractor } from '../topology/nodes.js';
 import type { FailureHandler } from '../topology/task.js';
 
 export interface StreamsOptions {
-  /** Names the application: its group, its internal topics and its state. The same for all instances (application.id). */
+  /**
+   * Identifies the application, and names its group, internal topics and state. Must be the same on all instances
+   * (application.id).
+   */
   readonly applicationId: string;
-  /** How the cluster is reached. */
+  /** Client options for connecting to the cluster. */
   readonly client: ClientOptions;
-  /** Where stores are kept on disk. An instance needs a directory of its own. Default `./streams-state` (state.dir). */
+  /** Directory for state stores. Each instance needs its own. Default `./streams-state` (state.dir). */
   readonly stateDir?: string;
   /**
-   * `at_least_once`: after a crash the records since the last commit are processed again. `exactly_once_v2`: outputs,
-   * state and positions are committed in one transaction. Default `at_least_once` (processing.guarantee).
+   * With `at_least_once`, records since the last commit are reprocessed after a crash. With `exactly_once_v2`, outputs,
+   * state and offsets are committed in one transaction. Default `at_least_once` (processing.guarantee).
    */
   readonly processingGuarantee?: 'at_least_once' | 'exactly_once_v2';
-  /** How often positions and state are committed. Default 30,000, exactly once 100 (commit.interval.ms). */
+  /** Interval between commits of offsets and state. Default 30,000, exactly once 100 (commit.interval.ms). */
   readonly commitIntervalMs?: number;
   /**
-   * How often they are committed while records come faster than they are processed: a commit that covers more of them
-   * costs less for each. Stay well below 10,000 with exactly once. Default `commitIntervalMs`.
+   * Commit interval while records arrive faster than they are processed. Larger commits cost less per record. With
+   * exactly-once processing, keep it well below 10,000. Default `commitIntervalMs`.
    */
   readonly busyCommitIntervalMs?: number;
-  /** Whether the cluster may make a topic that is written to and not there. Default true (allow.auto.create.topics). */
+  /**
+   * Whether the cluster may auto-create an output topic that does not exist. Default true (allow.auto.create.topics).
+   */
   readonly allowAutoCreateTopics?: boolean;
-  /** Replicas of internal topics; the cluster's default if absent (replication.factor). */
+  /** Replication factor of internal topics; the cluster's default if absent (replication.factor). */
   readonly replicationFactor?: number;
-  /** Configuration that new internal topics get, such as `min.insync.replicas` (Kafka's prefix `topic.`). */
+  /** Configuration for new internal topics, such as `min.insync.replicas` (Kafka's prefix `topic.`). */
   readonly topicConfigs?: Readonly<Record<string, string>>;
-  /** Gives records of sources that have none of their own their time. Default: the time that a record has (default.timestamp.extractor). */
+  /**
+   * Timestamp extractor for sources that do not set their own. Default: the record's timestamp
+   * (default.timestamp.extractor).
+   */
   readonly defaultTimestampExtractor?: TimestampExtractor;
-  /** How often topics are looked for that match a source's pattern. Default 300,000 (metadata.max.age.ms). */
+  /** Interval between checks for new topics that match a source's pattern. Default 300,000 (metadata.max.age.ms). */
   readonly metadataMaxAgeMs?: number;
-  /** Where topics without committed positions are read from. Default `earliest` (auto.offset.reset). */
+  /** Where to start reading a topic that has no committed offsets. Default `earliest` (auto.offset.reset). */
   readonly autoOffsetReset?: 'earliest' | 'latest';
   /**
-   * Memory in which updates of tables wait for the next commit, so that of those of one key only the newest one leaves.
-   * Each thread has as much. Default 0: every update leaves at once (statestore.cache.max.bytes).
+   * Memory per thread for caching table updates until the next commit, so that only the latest update of each key is
+   * forwarded. Default 0: every update is forwarded immediately (statestore.cache.max.bytes).
    */
   readonly statestoreCacheMaxBytes?: number;
-  /** Records that a task may hold before the others of its partitions are paused. Default 1,000 (buffered.records.per.partition). */
+  /**
+   * Number of buffered records at which fetching from a partition is paused. Default 1,000
+   * (buffered.records.per.partition).
+   */
   readonly bufferedRecordsPerPartition?: number;
   /**
-   * A task with several inputs processes records in the order of their times, and waits for inputs that have records to
-   * read; with a number above 0 also so long for new ones, with -1 for none. Default 0 (max.task.idle.ms).
+   * How long a task with several inputs waits for new records on an empty input, to process records in timestamp order.
+   * With 0 it waits only for inputs that have unread records, and with -1 it never waits. Default 0 (max.task.idle.ms).
    */
   readonly maxTaskIdleMs?: number;
   /**
-   * Decides about records that cannot be read, processed or written. With a dead-letter topic, a record that is left
-   * out goes there. Kafka's handlers for deserialization, processing and production in one: see `phase`. Default: the
-   * application stops with the error.
+   * Handles records that cannot be deserialized, processed or produced. A skipped record goes to the dead letter topic,
+   * if one is set. It combines Kafka's deserialization, processing and production exception handlers: see `phase`.
+   * Default: the application stops with the error.
    */
   readonly onFailure?: FailureHandler;
-  /** Takes the input records that `onFailure` leaves out, with the reason in headers (errors.dead.letter.queue.topic.name). */
+  /**
+   * Dead letter queue for input records that `onFailure` skips. Headers give the reason
+   * (errors.dead.letter.queue.topic.name).
+   */
   readonly deadLetterTopic?: string;
   /**
-   * Refuses a topology in which a store or an internal topic has a generated name, since such a name changes with the
+   * Rejects a topology in which a store or an internal topic has a generated name, since such names change with the
    * topology. Default false (ensure.explicit.internal.resource.naming).
    */
   readonly ensureExplicitInternalResourceNaming?: boolean;
-  /** How long the local state of a task stays after another instance has taken it. Default 600,000 (state.cleanup.delay.ms). */
+  /**
+   * How long a task's local state is kept after the task moves to another instance. Default 600,000
+   * (state.cleanup.delay.ms).
+   */
   readonly stateCleanupDelayMs?: number;
-  /** Where this instance answers queries, such as `10.0.0.7:8080`: other instances name it (application.server). */
+  /**
+   * Address at which this instance serves interactive queries, such as `10.0.0.7:8080`. Other instances refer clients
+   * to it (application.server).
+   */
   readonly applicationServer?: string;
   /**
-   * Makes the instance a static member: stopped and started again within the session timeout, it keeps its tasks, and
-   * no state moves. Each instance needs its own (group.instance.id).
+   * Makes the instance a static member. If it restarts within the session timeout, it keeps its tasks and no state
+   * moves. Must be unique per instance (group.instance.id).
    */
   readonly groupInstanceId?: string;
   /**
-   * Copies of each task's state on other instances: with 1, any one instance may be lost and its tasks go on at once
-   * elsewhere. Default 0 (num.standby.replicas).
+   * Number of standby replicas of each task's state on other instances. With 1, the tasks of any one failed instance
+   * resume elsewhere immediately. Default 0 (num.standby.replicas).
    */
   readonly numStandbyReplicas?: number;
   /**
-   * A task with state moves to another instance once that one has copied its state; until then the one that has it goes
-   * on. So many tasks are copied by an instance at a time, besides the standby replicas. Default 2 (max.warmup.replicas).
+   * Maximum tasks that an instance warms up at a time, in addition to standby replicas. A stateful task keeps running
+   * on its current instance until the new one has copied its state. Default 2 (max.warmup.replicas).
    */
   readonly maxWarmupReplicas?: number;
   /**
-   * Records of its changelogs that a copy may lack when its task moves: the rest is read while the task stands still.
-   * With `Number.MAX_SAFE_INTEGER` tasks move at once. Default 10,000 (acceptable.recovery.lag).
+   * Maximum changelog records by which a replica may lag when its task moves. The task pauses while the rest is
+   * restored. With `Number.MAX_SAFE_INTEGER`, tasks move immediately. Default 10,000 (acceptable.recovery.lag).
    */
   readonly acceptableRecoveryLag?: number;
   /**
-   * An instance takes a task over within seconds after its copy has caught up. If the group has not followed, it looks
-   * again after so long. At least 60,000. Default 600,000 (probing.rebalance.interval.ms).
+   * Interval at which an instance retries taking over a task if the group has not reassigned it. Normally a task moves
+   * within seconds after its replica catches up. At least 60,000. Default 600,000 (probing.rebalance.interval.ms).
    */
   readonly probingRebalanceIntervalMs?: number;
-  /** Told of restored state: for each store what is there and what it takes. */
+  /** Called with the current and end offsets of each store while its state is restored. */
   readonly onRestore?: (progress: RestoreProgress) => void;
-  /** Opens stores; LevelDB unless a test says otherwise. */
+  /** Opens the state stores. LevelDB is used unless a test overrides it. */
   readonly stores?: StoreFactory;
 }
 
 export interface RestoreProgress {
   readonly taskId: string;
   readonly store: string;
-  /** The copy of a task that another instance has: a standby or warm-up replica. */
+  /** Whether this is a standby or warm-up replica of a task that runs on another instance. */
   readonly isStandby: boolean;
-  /** Offsets of the changelog: where the restoration began, where it is, and where it ends. */
+  /** The changelog offset at which restoration began. `offset` is the current position and `endOffset` the target. */
   readonly startOffset: number;
   readonly offset: number;
   readonly endOffset: number;
 }
 
 export interface CloseOptions {
-  /** Default 30,000. */
+  /** Maximum time to wait for a graceful shutdown. Default 30,000. */
   readonly timeoutMs?: number;
   /**
-   * Others get the tasks at once. Without it, those of an instance with a `groupInstanceId` wait for it until its session
-   * times out. Default false.
+   * Whether to reassign the tasks immediately. Otherwise an instance with a `groupInstanceId` keeps its tasks until its
+   * session times out. Default false.
    */
   readonly leaveGroup?: boolean;
 }
 
-/** Where a key of a store is. */
+/** The location of a key in a store. */
 export interface KeyQueryMetadata {
   readonly partition: number;
-  /** This instance has it. */
+  /** Whether this instance hosts the key. */
   readonly isLocal: boolean;
-  /** The `applicationServer` of the instance that has it; undefined while it moves, or if that instance names none. */
+  /**
+   * The `applicationServer` of the hosting instance. Undefined while the partition moves, or if that instance sets
+   * none.
+   */
   readonly server: string | undefined;
   /**
-   * The `applicationServer` of instances that should have a standby replica, if `numStandbyReplicas` is the same for all.
-   * `queryMetadataForKey` always says so.
+   * The `applicationServer` of each instance that should have a standby replica, assuming that all instances use the
+   * same `numStandbyReplicas`. `queryMetadataForKey` always sets it.
    */
   readonly standbyServers?: readonly string[];
 }
 
-/** How far the copy of a store is that another instance has: offsets of its changelog. */
+/** The changelog position of a standby or warm-up replica of a store. */
 export interface CopyPosition {
   readonly store: string;
   readonly partition: number;
@@ -138,19 +161,19 @@ export interface CopyPosition {
   readonly endOffset: number;
 }
 
-/** What an instance of the application has. */
+/** The stores and partitions of one application instance. */
 export interface StreamsMetadata {
-  /** Its `applicationServer`; undefined if it names none. */
+  /** Its `applicationServer`, or undefined if it sets none. */
   readonly server: string | undefined;
-  /** Stores of which it has at least one partition, and global ones. */
+  /** The global stores, and the stores of which it hosts at least one partition. */
   readonly stateStoreNames: readonly string[];
-  /** Partitions that it reads, of topics as the cluster names them. */
+  /** The partitions that it reads, with topic names as they appear in the cluster. */
   readonly topicPartitions: readonly { readonly topic: string; readonly partition: number }[];
 }
 
 export type StreamsState =
   | 'CREATED'
-  /** Partitions are being moved, or state restored; other tasks may run. */
+  /** Partitions are moving or state is being restored. Other tasks may be running. */
   | 'REBALANCING'
   | 'RUNNING'
   | 'PENDING_SHUTDOWN'

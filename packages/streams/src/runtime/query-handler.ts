@@ -1,16 +1,16 @@
 /**
- * Queries of stores over HTTP, for a server of the application:
+ * An HTTP handler for interactive queries of state stores, to mount in the application's server:
  *
  *   GET /STORE/KEY                 {"key", "value", "timestamp"}
- *   GET /STORE/KEY?from=MS&to=MS   of a window or session store: {"key", "windows": [{"start", "end", "value"}]}
+ *   GET /STORE/KEY?from=MS&to=MS   for a window or session store: {"key", "windows": [{"start", "end", "value"}]}
  *
- *   GET …?stale=true               also from a copy that is behind; the answer has "isStale" then
+ *   GET …?stale=true               allows reads from a lagging replica; such a response has "isStale"
  *
- *   307  another instance has the key: Location says where
+ *   307  another instance hosts the key; Location has its address
  *   404  no such key, or no such store
  *   503  the key's partition is moving, or its state is being restored
  *
- * It has no access control: that is the server's.
+ * The handler has no access control. The server must provide it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { StreamsError } from '../errors.js';
@@ -18,16 +18,16 @@ import { SessionStore, WindowStore } from '../state/stores.js';
 import type { StateStore, TableStore } from '../state/stores.js';
 import type { KeyQueryMetadata } from './options.js';
 
-/** What the handler asks of an application. */
+/** The methods of `Streams` that the handler uses. */
 export interface QueriedStreams {
   queryMetadataForKey(store: string, key: unknown): Promise<KeyQueryMetadata>;
   storeOf(store: string, partition: number): StateStore | undefined;
-  /** Without it, copies are not asked. */
+  /** If absent, replicas are never queried. */
   staleStoreOf?(store: string, partition: number): Promise<StateStore | undefined>;
 }
 
 export interface QueryHandlerOptions {
-  /** Makes a key of the text in the path. Default: the text. */
+  /** Converts the path segment to a key. Default: the string unchanged. */
   readonly parseKey?: (text: string, store: string) => unknown;
 }
 

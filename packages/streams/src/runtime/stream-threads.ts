@@ -1,6 +1,7 @@
 /**
- * An application in several threads of one process (num.stream.threads). Each thread is a member of the group with tasks,
- * state and connections of its own; functions cannot be handed to a thread, so each imports the application's module.
+ * Runs an application on several worker threads of one process (num.stream.threads). Each thread is a group member with
+ * its own tasks, state and connections. Functions cannot be passed to a worker, so each thread imports the
+ * application's module.
  */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -12,15 +13,17 @@ import type { Topology } from '../topology/graph.js';
 import { consoleNotices, tellOfFailure } from './notices.js';
 import type { CloseOptions, StreamsOptions, StreamsState } from './options.js';
 
-/** What the module exports. */
+/** The exports that the application's module must provide. */
 export interface StreamsModule {
   readonly topology: Topology;
-  /** Threads keep their state in folders of `stateDir`, and a static member's threads have ids of their own. */
+  /**
+   * Each thread keeps its state in a subdirectory of `stateDir`. With static membership, each gets its own instance id.
+   */
   readonly options: StreamsOptions;
 }
 
 export interface StreamThreadsOptions {
-  /** Default 1 (num.stream.threads). */
+  /** Number of threads. Default 1 (num.stream.threads). */
   readonly numStreamThreads?: number;
 }
 
@@ -39,7 +42,9 @@ export type FromThread =
   | { readonly kind: 'state'; readonly state: StreamsState }
   | { readonly kind: 'failed'; readonly message: string };
 
-/** 'replace-thread': another one goes on from the last commit. 'shutdown-client': all threads end, and `failed` rejects. */
+/**
+ * 'replace-thread' starts a new thread from the last commit. 'shutdown-client' stops all threads and rejects `failed`.
+ */
 export type ThreadFailureResponse = 'replace-thread' | 'shutdown-client';
 
 interface Thread {
@@ -67,7 +72,7 @@ export class StreamThreads {
   readonly #ending = new Set<Promise<void>>();
   #closing: Promise<void> | undefined;
 
-  /** `module`: the file or URL of a module with `topology` and `options`. */
+  /** `module` is the path or URL of a module that exports `topology` and `options`. */
   constructor(module: string | URL, { numStreamThreads = 1 }: StreamThreadsOptions = {}) {
     if (!Number.isSafeInteger(numStreamThreads) || numStreamThreads < 1) {
       throw new StreamsError('TOPOLOGY', `numStreamThreads is a whole number above 0, not ${numStreamThreads}`);
@@ -77,7 +82,7 @@ export class StreamThreads {
     this.#failure.promise.catch(() => undefined);
   }
 
-  /** RUNNING when all threads are. */
+  /** The combined state. It is RUNNING only when all threads are. */
   get state(): StreamsState {
     return this.#state;
   }
@@ -86,19 +91,19 @@ export class StreamThreads {
     return this.#threads.size;
   }
 
-  /** Rejects with the failure of a thread, which has stopped the application. Never resolves. See `Streams.failed`. */
+  /** Rejects with the thread failure that stopped the application, and never resolves. See `Streams.failed`. */
   get failed(): Promise<never> {
     this.#isWatched = true;
     return this.#failure.promise;
   }
 
-  /** Calls back with each new state. Returns what ends that. */
+  /** Registers a listener for state changes. Returns a function that removes it. */
   onStateChange(listener: (state: StreamsState) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Decides what follows when a thread fails. Without a handler the application stops. */
+  /** Sets the handler that decides what happens when a thread fails. Without one, the application stops. */
   setUncaughtExceptionHandler(handler: (error: StreamsError) => ThreadFailureResponse): void {
     this.#isWatched = true;
     this.#onFailure = handler;
@@ -112,7 +117,7 @@ export class StreamThreads {
     while (this.#threads.size < this.#count) this.#add();
   }
 
-  /** As `Streams.pause`, in all threads, and in those that are added later. */
+  /** Like `Streams.pause`, for all threads, including those added later. */
   pause(): void {
     this.#isPaused = true;
     this.#tell({ kind: 'pause' });
@@ -127,7 +132,7 @@ export class StreamThreads {
     return this.#isPaused;
   }
 
-  /** Tasks of the other threads, and of other instances, move to it. */
+  /** Adds a thread, which takes over tasks from other threads and instances. */
   addStreamThread(): void {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING') {
       throw new StreamsError('ILLEGAL_STATE', `the application is ${this.#state}: no thread can be added`);
@@ -136,7 +141,7 @@ export class StreamThreads {
     this.#progress();
   }
 
-  /** Ends the thread that was added last; others get its tasks. False: there is only one. */
+  /** Stops the most recently added thread and reassigns its tasks. Returns false if it is the only thread. */
   async removeStreamThread(timeoutMs = 30_000): Promise<boolean> {
     const last = Math.max(...this.#threads.keys());
     const thread = this.#threads.get(last);
@@ -147,7 +152,7 @@ export class StreamThreads {
     return true;
   }
 
-  /** All threads process what has been read, commit, and leave the group. */
+  /** Shuts down gracefully: all threads process the records already read, commit, and leave the group. */
   close(options: number | CloseOptions = {}): Promise<void> {
     const { timeoutMs = 30_000, leaveGroup = false } = typeof options === 'number' ? { timeoutMs: options } : options;
     this.#closing ??= this.#close(timeoutMs, 'NOT_RUNNING', leaveGroup);

@@ -1,6 +1,6 @@
 /**
- * Streams: runs a topology as a member of the application's group. Each partition that the group gives it is a task's;
- * tasks move with their partitions, and their state comes from the changelogs.
+ * Streams runs a topology as a member of the application's consumer group. Each assigned partition belongs to a task.
+ * Tasks move with their partitions and restore their state from the changelogs.
  *
  *   CREATED -> REBALANCING <-> RUNNING -> PENDING_SHUTDOWN -> NOT_RUNNING, and ERROR after a failure
  */
@@ -70,6 +70,7 @@ const REVIVALS = 5;
 /** The same for records that the cluster refuses: each time at least one more of them is known. */
 const REVIVALS_OF_REFUSED = 200;
 
+/** One instance of a stream processing application. Instances with the same `applicationId` share the partitions. */
 export class Streams {
   readonly #topology: Topology;
   readonly #options: StreamsOptions & typeof DEFAULTS & { readonly stores: StoreFactory };
@@ -163,8 +164,8 @@ export class Streams {
   }
 
   /**
-   * Rejects with the failure that has stopped the application. Never resolves. If nobody asks for it, the failure goes to the
-   * standard error, and the process ends with exit code 1 unless it sets another one.
+   * Rejects with the error that stopped the application, and never resolves. If this property is never read, the error
+   * is printed to standard error and the process exits with status 1, unless it sets another exit code.
    */
   get failed(): Promise<never> {
     this.#isWatched = true;
@@ -175,13 +176,13 @@ export class Streams {
     return this.#metrics.of(this.#tasks?.all ?? [], this.#consumer?.metrics().recordsLagMax);
   }
 
-  /** Calls back with each new state. Returns what ends that. */
+  /** Registers a listener for state changes. Returns a function that removes it. */
   onStateChange(listener: (state: StreamsState) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Makes internal topics, restores global tables, and joins the group. */
+  /** Creates the internal topics, restores global tables, and joins the group. */
   async start(): Promise<void> {
     if (this.#state !== 'CREATED') {
       throw new StreamsError('ILLEGAL_STATE', `the application is ${this.#state}: it starts once`);
@@ -209,14 +210,17 @@ export class Streams {
     }
   }
 
-  /** Processes what has been read, commits, and leaves the group. */
+  /** Shuts down gracefully: processes the records already read, commits, and leaves the group. */
   close(options: number | CloseOptions = {}): Promise<void> {
     const { timeoutMs = 30_000, leaveGroup = false } = typeof options === 'number' ? { timeoutMs: options } : options;
     this.#closing ??= this.#close(timeoutMs, false, leaveGroup);
     return this.#closing;
   }
 
-  /** Deletes the state of this instance on disk, before `start` or after `close`: it is restored from the changelogs. */
+  /**
+   * Deletes this instance's local state, which is then restored from the changelogs. Call before `start` or after
+   * `close`.
+   */
   async cleanUp(): Promise<void> {
     await this.#closing;
     if (this.#state !== 'CREATED' && this.#state !== 'NOT_RUNNING' && this.#state !== 'ERROR') {
@@ -228,7 +232,7 @@ export class Streams {
     await deleteState(this.#localState.directory);
   }
 
-  /** Processes nothing until `resume`, and calls no punctuators. The instance keeps its tasks, and answers queries. */
+  /** Suspends processing and punctuators until `resume`. The instance keeps its tasks and still serves queries. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -242,7 +246,7 @@ export class Streams {
     return this.#isPaused;
   }
 
-  /** A table's store on this instance, over all its tasks. Other instances have the other partitions. */
+  /** Returns the local partitions of a key-value store, one per task. Other instances hold the remaining partitions. */
   keyValueStore<K, V>(name: string): readonly KeyValueStore<K, V>[] {
     return this.#queries.stores(name) as KeyValueStore<K, V>[];
   }
@@ -259,35 +263,38 @@ export class Streams {
     return this.#queries.stores(name) as VersionedKeyValueStore<K, V>[];
   }
 
-  /** Where a key of a store is, by Kafka's partitioner; a topology that partitions otherwise must find it itself. */
+  /**
+   * Locates a key of a store, assuming Kafka's default partitioner. With a custom partitioner, compute the partition
+   * yourself.
+   */
   queryMetadataForKey(store: string, key: unknown): Promise<KeyQueryMetadata> {
     return this.#queries.metadataForKey(store, key);
   }
 
-  /** All instances of the application, with their stores: for queries over all keys. */
+  /** Returns all instances of the application with their stores, for queries over all keys. */
   metadataForAllStreamsClients(): Promise<readonly StreamsMetadata[]> {
     return this.#queries.metadataForAll();
   }
 
-  /** The instances that have a part of a store. */
+  /** Returns the instances that host at least one partition of a store. */
   streamsMetadataForStore(store: string): Promise<readonly StreamsMetadata[]> {
     return this.#queries.metadataForStore(store);
   }
 
-  /** The part of a store that belongs to a partition; undefined if it is not here, or is being restored. */
+  /** Returns one partition of a store, or undefined if it is not on this instance or is being restored. */
   storeOf(store: string, partition: number): StateStore | undefined {
     return this.#queries.storeOf(store, partition);
   }
 
   /**
-   * The same, or the copy of it that is here while another instance has the partition (Kafka's enableStaleStores): it may
-   * be behind. Ask again for each query, since a copy ends when its task comes here or moves on.
+   * Like `storeOf`, but falls back to a local standby or warm-up replica, which may lag (Kafka's enableStaleStores).
+   * Call it for each query, because a replica is closed when its task moves here or the replica moves away.
    */
   async staleStoreOf(store: string, partition: number): Promise<StateStore | undefined> {
     return this.storeOf(store, partition) ?? (await this.#localState.copyOf(store, partition));
   }
 
-  /** The copies that are here, and how far they are behind (Kafka's allLocalStorePartitionLags). */
+  /** Returns the positions of the local standby and warm-up replicas (Kafka's allLocalStorePartitionLags). */
   localCopies(): Promise<readonly CopyPosition[]> {
     return this.#localState.copies();
   }

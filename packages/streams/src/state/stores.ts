@@ -1,4 +1,7 @@
-/** The stores that processors use. All are views of a StateBuffer; values carry the time of their newest record. */
+/**
+ * The state stores that processors use. Each is a view of a StateBuffer. Values carry the timestamp of their latest
+ * record.
+ */
 import { Windowed } from '../record.js';
 import type { ValueAndTimestamp } from '../record.js';
 import { formerBytes, internalSerde } from '../serdes.js';
@@ -10,10 +13,10 @@ import type { OperatorTime } from './time-blocks.js';
 
 const [QUOTED, BEHIND_QUOTED] = [Buffer.from('"'), Buffer.from('#')];
 
-/** What a task needs of each store, whatever its kind. */
+/** The interface that every kind of store provides to its task. */
 export interface StateStore {
   readonly name: string;
-  /** What a commit has to write. `committed` follows. */
+  /** Returns the changes that a commit must write. `committed` is called afterwards. */
   take(): { readonly changes: readonly StateChange[]; readonly expiredBelow: Buffer | undefined };
   committed(): void;
   /** Called for each stored entry before the first record, if the store's kind keeps an index in memory. */
@@ -23,18 +26,18 @@ export interface StateStore {
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-/** Where an update of a table belongs: a store with a history knows updates that come after newer ones. */
+/** The outcome of a versioned store update: it is the latest version, an earlier one, or older than the history. */
 export type Placement = 'latest' | 'earlier' | 'expired';
 
-/** A table's store, with a history or without. */
+/** A table's store, versioned or not. */
 export interface TableStore {
   get(key: unknown): unknown;
-  /** Without a history, the newest value whatever the time. */
+  /** An unversioned store ignores `asOfTimestamp` and returns the latest value. */
   getWithTimestamp(key: unknown, asOfTimestamp?: number): ValueAndTimestamp<unknown> | undefined;
   put(key: unknown, value: unknown, timestamp: number): Placement | void;
 }
 
-/** The newest value of each key. */
+/** Stores the latest value for each key. */
 export class KeyValueStore<K, V> implements StateStore {
   constructor(
     readonly name: string,
@@ -52,7 +55,7 @@ export class KeyValueStore<K, V> implements StateStore {
     return bytes === undefined ? undefined : this.#decode(bytes as Buffer);
   }
 
-  /** Null deletes. `timestamp` is that of the newest record that the value rests on. */
+  /** Sets a key's value, or deletes it if the value is null. `timestamp` is that of the latest contributing record. */
   put(key: K, value: V | null, timestamp = -1): void {
     const keyBytes = this.#bytesOf(key);
     if (value === null || value === undefined) return this.buffer.put(keyBytes, null);
@@ -63,14 +66,14 @@ export class KeyValueStore<K, V> implements StateStore {
     this.buffer.put(keyBytes, bytes);
   }
 
-  /** Keeps the value that is there, and returns it. */
+  /** Sets the value only if the key has none. Returns the existing value, or null. */
   putIfAbsent(key: K, value: V, timestamp?: number): V | null {
     const there = this.get(key);
     if (there === null) this.put(key, value, timestamp);
     return there;
   }
 
-  /** Returns the value that was there. */
+  /** Deletes the key and returns its previous value. */
   delete(key: K): V | null {
     const there = this.get(key);
     this.put(key, null);
@@ -81,12 +84,15 @@ export class KeyValueStore<K, V> implements StateStore {
     for (const [key, value] of entries) this.put(key, value, timestamp);
   }
 
-  /** Entries in the order of their keys' bytes, both ends included; without serdes, in that of their texts. */
+  /**
+   * Iterates over a key range, inclusive at both ends, in serialized byte order. Without a serde, keys are in text
+   * order.
+   */
   range(from: K | undefined, to: K | undefined): AsyncGenerator<[K, V], void, undefined> {
     return this.#range(from, to, false);
   }
 
-  /** The same, from the highest key down. */
+  /** Like `range`, in descending order. */
   reverseRange(from: K | undefined, to: K | undefined): AsyncGenerator<[K, V], void, undefined> {
     return this.#range(from, to, true);
   }
@@ -125,14 +131,16 @@ export class KeyValueStore<K, V> implements StateStore {
     return this.reverseRange(undefined, undefined);
   }
 
-  /** How many entries there are. Reads all of them: it takes as long as `all`. */
+  /** Counts the entries. This scans the whole store, so it takes as long as `all`. */
   async approximateNumEntries(): Promise<number> {
     let count = 0;
     for await (const _entry of this.buffer.read()) count += 1;
     return count;
   }
 
-  /** Entries whose keys begin with these bytes; without serdes, whose texts do. */
+  /**
+   * Iterates over the entries whose serialized keys start with the prefix. Without a serde, it matches the key's text.
+   */
   async *prefixScan(prefix: string | Uint8Array): AsyncGenerator<[K, V], void, undefined> {
     const first = Buffer.from(prefix);
     if ((this.keySerde as object) === internalSerde) {
@@ -182,10 +190,10 @@ export interface WindowValue<V> {
   readonly timestamp: number;
 }
 
-/** A value for each key and window start; or, with duplicates, every record of a key by its time. */
+/** Stores a value per key and window start or, with `retainDuplicates`, every record of a key by timestamp. */
 export class WindowStore<K, V> implements StateStore {
   readonly #blocks: TimeBlocks;
-  /** What the store held when it was opened, if `listsRestored`. */
+  /** The windows present when the store was opened. Populated only with `listsRestored`. */
   restoredWindows: { readonly key: K; readonly start: number }[] = [];
 
   constructor(
@@ -213,7 +221,7 @@ export class WindowStore<K, V> implements StateStore {
     return this.options.listsRestored === true;
   }
 
-  /** The value of one window; with `isLast` also of one that expires just now. */
+  /** Returns the value of one window. With `isLast`, this includes a window that is just expiring. */
   fetchOne(key: K, start: number, isLast = false): ValueAndTimestamp<V> | undefined {
     const [found] = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), start, start, isLast);
     return found === undefined
@@ -221,7 +229,7 @@ export class WindowStore<K, V> implements StateStore {
       : { value: this.valueSerde.deserialize(found.value), timestamp: found.second };
   }
 
-  /** Values of windows that start within [from, to], earliest first. */
+  /** Returns the key's values for windows that start within [from, to], earliest first. */
   fetch(key: K, from: number, to: number): WindowValue<V>[] {
     const found = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), from, to, this.#hasFinalResults);
     return found.map(({ time, second, value }) => ({
@@ -231,7 +239,7 @@ export class WindowStore<K, V> implements StateStore {
     }));
   }
 
-  /** The same, latest first. */
+  /** Like `fetch`, latest first. */
   backwardFetch(key: K, from: number, to: number): WindowValue<V>[] {
     return this.fetch(key, from, to).reverse();
   }
@@ -244,22 +252,22 @@ export class WindowStore<K, V> implements StateStore {
     else this.#blocks.set(keyBytes, entry);
   }
 
-  /** Every key and window that has not expired. Windows that lie close together are in the order of their keys. */
+  /** Iterates over all unexpired windows of all keys. Windows that are close in time are ordered by key. */
   all(): AsyncGenerator<[key: K, start: number, value: V], void, undefined> {
     return this.#read(0, Number.MAX_SAFE_INTEGER, false);
   }
 
-  /** The same, of windows that start within [from, to]. */
+  /** Like `all`, for windows that start within [from, to]. */
   fetchAll(from: number, to: number): AsyncGenerator<[key: K, start: number, value: V], void, undefined> {
     return this.#read(from, to, false);
   }
 
-  /** What `all` gives, in the opposite order. */
+  /** Like `all`, in reverse order. */
   backwardAll(): AsyncGenerator<[key: K, start: number, value: V], void, undefined> {
     return this.#read(0, Number.MAX_SAFE_INTEGER, true);
   }
 
-  /** What `fetchAll` gives, in the opposite order. */
+  /** Like `fetchAll`, in reverse order. */
   backwardFetchAll(from: number, to: number): AsyncGenerator<[key: K, start: number, value: V], void, undefined> {
     return this.#read(from, to, true);
   }
@@ -299,10 +307,10 @@ export class WindowStore<K, V> implements StateStore {
   }
 }
 
-/** A value for each session of a key. */
+/** Stores a value for each session of a key. */
 export class SessionStore<K, V> implements StateStore {
   readonly #blocks: TimeBlocks;
-  /** What the store held when it was opened, if `listsRestored`. */
+  /** The sessions present when the store was opened. Populated only with `listsRestored`. */
   restoredSessions: Windowed<K>[] = [];
 
   constructor(
@@ -331,7 +339,9 @@ export class SessionStore<K, V> implements StateStore {
     return this.#blocks.newest - this.options.retentionMs + 1;
   }
 
-  /** Sessions that end at or after `earliestEnd` and start at or before `latestStart`, in the order of their ends. */
+  /**
+   * Returns the sessions that end at or after `earliestEnd` and start at or before `latestStart`, ordered by end time.
+   */
   findSessions(key: K, earliestEnd: number, latestStart: number): [session: Windowed<K>, value: V][] {
     return this.#blocks
       .find(asBuffer(this.keySerde.serialize(key)), Math.max(earliestEnd, this.#firstEnd), Number.MAX_SAFE_INTEGER)
@@ -342,29 +352,29 @@ export class SessionStore<K, V> implements StateStore {
       ]);
   }
 
-  /** The same, latest first. */
+  /** Like `findSessions`, latest first. */
   backwardFindSessions(key: K, earliestEnd: number, latestStart: number): [session: Windowed<K>, value: V][] {
     return this.findSessions(key, earliestEnd, latestStart).reverse();
   }
 
-  /** The value of one session. */
+  /** Returns the value of one session, or null. */
   fetchSession(key: K, start: number, end: number): V | null {
     const found = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), end, end);
     const session = found.find(({ second }) => second === start);
     return session === undefined ? null : this.valueSerde.deserialize(session.value);
   }
 
-  /** All sessions of a key, in the order of their ends. */
+  /** Returns all sessions of a key, ordered by end time. */
   fetch(key: K): [session: Windowed<K>, value: V][] {
     return this.findSessions(key, 0, Number.MAX_SAFE_INTEGER);
   }
 
-  /** The same, latest first. */
+  /** Like `fetch`, latest first. */
   backwardFetch(key: K): [session: Windowed<K>, value: V][] {
     return this.fetch(key).reverse();
   }
 
-  /** Every session that has not expired, in no particular order. */
+  /** Iterates over all unexpired sessions, in no particular order. */
   async *all(): AsyncGenerator<[session: Windowed<K>, value: V], void, undefined> {
     for await (const [bytes, block] of this.buffer.read()) {
       for (const { time, second, value } of TimeBlocks.entries(bytes, block)) {

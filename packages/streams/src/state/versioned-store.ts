@@ -1,14 +1,15 @@
 /**
- * A table's store that knows what each key's value was at a time (KIP-889). The history is cut off after its
- * retention; the newest value stays whatever its age.
+ * A versioned key-value store (KIP-889), which can return a key's value as of a given time. Older versions expire after
+ * the history retention. The latest value never expires.
  *
- *   0xff, key    the newest value, unless it is a deletion: time (8 bytes), value
- *   0xfe         the highest time written (8 bytes)
- *   blocks       earlier values, by the time at which they ended (see TimeBlocks); `second` is when they began
+ * Storage layout:
+ *   0xff, key    the latest value, unless it is a tombstone: timestamp (8 bytes), value
+ *   0xfe         the highest timestamp written (8 bytes)
+ *   blocks       earlier versions, by the end of their validity (see TimeBlocks); `second` is its start
  *
  * Invariants:
- *   VS1  the intervals of a key's earlier values do not overlap
- *   VS2  each change of a key that has not expired is the begin or the end of an interval, or the newest value's time
+ *   VS1  the validity intervals of a key's earlier versions do not overlap
+ *   VS2  the time of each unexpired change is the start or end of an interval, or the latest value's timestamp
  */
 import type { ValueAndTimestamp } from '../record.js';
 import { formerBytes } from '../serdes.js';
@@ -28,7 +29,7 @@ const DELETED = Buffer.from([0]);
 const PRESENT = Buffer.from([1]);
 
 export interface VersionedRecord<V> extends ValueAndTimestamp<V> {
-  /** When another value took its place, or none; undefined: it is the newest. */
+  /** When this version was replaced or deleted. Undefined for the latest version. */
   readonly validTo: number | undefined;
 }
 
@@ -53,7 +54,10 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     this.#history.restored(this.#storedTime);
   }
 
-  /** The newest value, or that of a time. Null if there was none, or its time is longer ago than the history goes. */
+  /**
+   * Returns the latest value, or the value as of a timestamp. Returns null if there was none or that version has
+   * expired.
+   */
   get(key: K, asOfTimestamp?: number): V | null {
     return this.getWithTimestamp(key, asOfTimestamp)?.value ?? null;
   }
@@ -73,7 +77,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     return { value: this.valueSerde.deserialize(found.value.subarray(1)), timestamp: found.second };
   }
 
-  /** The values that a key had between two times, both included, earliest first: as far back as the history goes. */
+  /** Returns the key's retained versions that were valid between `from` and `to` inclusive, earliest first. */
   getVersions(key: K, from = 0, to = Number.MAX_SAFE_INTEGER): VersionedRecord<V>[] {
     const keyBytes = asBuffer(this.keySerde.serialize(key));
     const { newest: streamTime } = this.#history;
@@ -91,7 +95,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     return [...found, { value: this.valueSerde.deserialize(value), timestamp, validTo: undefined }];
   }
 
-  /** Null deletes. An update that is older than the history is left out. */
+  /** Adds a version, or a tombstone if the value is null. An update older than the history retention is ignored. */
   put(key: K, value: V | null, timestamp: number): Placement {
     if (timestamp < this.#history.newest - this.historyRetentionMs) return 'expired';
     this.#history.restored(timestamp);

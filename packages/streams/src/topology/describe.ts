@@ -1,10 +1,10 @@
-/** A topology for people: as text in Kafka's form, and as a Mermaid diagram. */
+/** Renders a topology as text in Kafka's format, or as a Mermaid diagram. */
 import type { GraphNode, SubTopology } from './nodes.js';
 
 export class TopologyDescription {
   constructor(readonly subTopologies: readonly SubTopology[]) {}
 
-  /** What `Topology#describe().toString()` of Kafka Streams prints. */
+  /** Returns the same format as `Topology#describe().toString()` in Kafka Streams. */
   toString(): string {
     const parts = this.subTopologies.map(({ id, isGlobal, nodes }) => {
       const title = isGlobal ? `${id} for global store (will not generate tasks)` : String(id);
@@ -13,7 +13,7 @@ export class TopologyDescription {
     return `Topologies:\n${parts.join('')}`;
   }
 
-  /** For Markdown pages: topics as cylinders, stores as boxes beside their processors. */
+  /** Returns a Mermaid flowchart, with topics as cylinders and stores as boxes next to their processors. */
   toMermaid(): string {
     const lines = ['flowchart TD'];
     const ids = new Map<string, string>();

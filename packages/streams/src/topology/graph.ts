@@ -1,6 +1,6 @@
 /**
- * The graph of a topology: sources, processors, sinks and stores, and the sub-topologies that they form. Nodes that
- * are connected, or share a store, belong to one sub-topology; each partition of its source topics is a task.
+ * The topology graph: sources, processors, sinks and state stores. Nodes that are connected or share a store form a
+ * sub-topology, which runs as one task per partition of its source topics.
  */
 import { StreamsError } from '../errors.js';
 import { TopologyDescription } from './describe.js';
@@ -24,12 +24,12 @@ export class Topology {
   readonly #stores = new Map<string, StoreSpec>();
   readonly #globalStores = new Set<string>();
   readonly #internalTopics = new Map<string, InternalTopic>();
-  /** What generated names begin with. */
+  /** The prefixes of generated names. */
   readonly #generated = new Set<string>();
-  /** Topics of which each task must get the same partition of each. */
+  /** Groups of topics that must be co-partitioned. */
   readonly #copartitioned: (readonly string[])[] = [];
 
-  /** `topics` are names, or a pattern that whole names match. */
+  /** Adds a source node. `topics` is a list of names, or a pattern that must match the full name. */
   addSource(name: string, topics: readonly string[] | RegExp, given: Partial<SourceOptions> = {}): this {
     const text = Serdes.string as Serde<unknown>;
     const options = { ...given, key: given.key ?? text, value: given.value ?? text };
@@ -94,7 +94,7 @@ export class Topology {
     return [...this.#nodes.values()].some((node) => node.kind === 'source' && node.pattern !== undefined);
   }
 
-  /** Gives topics that no source reads yet to those whose pattern they match. Returns whether there were any. */
+  /** Assigns new topics to the sources whose patterns match them. Returns whether any topic was assigned. */
   discover(topics: readonly string[]): boolean {
     let isNew = false;
     for (const topic of topics) {
@@ -102,7 +102,7 @@ export class Topology {
       for (const node of this.#nodes.values()) {
         if (node.kind !== 'source' || node.pattern === undefined) continue;
         const { source, flags } = node.pattern;
-        // With the flags g and y an expression remembers where it was.
+        // The g and y flags would make the expression stateful.
         if (!new RegExp(`^(?:${source})$`, flags.replace(/[gy]/g, '')).test(topic)) continue;
         node.topics.push(topic);
         isNew = true;
@@ -143,7 +143,7 @@ export class Topology {
     return this;
   }
 
-  /** A store that every instance keeps whole, fed from all partitions of a topic. */
+  /** Adds a store that every instance holds in full, populated from all partitions of a topic. */
   addGlobalStore(
     store: StoreSpec,
     source: string,
@@ -160,8 +160,8 @@ export class Topology {
   }
 
   /**
-   * A store that this topology only reads (KIP-813). It has no changelog: the processor puts the records of the topic
-   * into it, and does nothing else. Each task has the partition of the topic that has its own number.
+   * Adds a read-only state store (KIP-813), in which each task holds its own partition of the topic. The store has no
+   * changelog. The supplied processor must only write the topic's records to the store.
    */
   addReadOnlyStateStore(
     store: StoreSpec,
@@ -255,7 +255,10 @@ export class Topology {
     this.#internalTopics.set(topic.name, topic);
   }
 
-  /** Says that tasks get the same partition of each of these topics, which must have as many partitions. */
+  /**
+   * Declares the topics co-partitioned: they must have equal partition counts, and a task gets the same partition of
+   * each.
+   */
   copartition(topics: readonly string[]): void {
     this.#copartitioned.push(topics);
   }
@@ -285,7 +288,7 @@ export class Topology {
     return this.#globalStores.has(name);
   }
 
-  /** Numbered as Kafka does: by the names of their sources. */
+  /** Returns the sub-topologies, numbered by the names of their sources, as in Kafka. */
   subTopologies(): readonly SubTopology[] {
     const groups = this.#groups();
     const sources = [...this.#nodes.values()].filter(({ kind }) => kind === 'source').map(({ name }) => name);
@@ -308,7 +311,7 @@ export class Topology {
     });
   }
 
-  /** For people: print it, or call `toMermaid`. */
+  /** Returns a human-readable description. Print it, or call `toMermaid`. */
   describe(): TopologyDescription {
     return new TopologyDescription(this.subTopologies());
   }

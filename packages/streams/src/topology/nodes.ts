@@ -1,11 +1,11 @@
-/** What a topology consists of: nodes, stores, internal topics, and the sub-topologies that they form. */
+/** The parts of a topology: nodes, stores, internal topics and sub-topologies. */
 import type { StreamRecord } from '../record.js';
 import type { Serde } from '../serdes.js';
 import type { StateBuffer } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
 import type { AnyProcessor } from './processor.js';
 
-/** Gives a record its time: the record as read, and the highest time that its partition has had so far. */
+/** Returns a record's timestamp, given the record and the highest timestamp seen so far in its partition. */
 export type TimestampExtractor = (
   record: { readonly key: unknown; readonly value: unknown; readonly timestamp: number },
   partitionTime: number,
@@ -15,40 +15,40 @@ export interface SourceOptions {
   readonly key: Serde<unknown>;
   readonly value: Serde<unknown>;
   readonly timestampExtractor?: TimestampExtractor | undefined;
-  /** Where a topic without committed offsets is read from; the application's default if absent. */
+  /** Where to start reading a topic that has no committed offsets. Default: the application's setting. */
   readonly offsetReset?: 'earliest' | 'latest' | undefined;
-  /** Reads what the application has written itself. */
+  /** The source reads an internal topic of the application. */
   readonly isInternal?: boolean;
 }
 
 export interface SinkOptions {
   readonly key: Serde<unknown>;
   readonly value: Serde<unknown>;
-  /** Chooses the partition; by key if absent. */
+  /** Chooses the partition. Default: by key. */
   readonly partitioner?: ((topic: string, key: unknown, value: unknown, partitions: number) => number) | undefined;
 }
 
 export type TopicNameExtractor = (record: StreamRecord<unknown, unknown>) => string;
 
-/** How a store is made for each task, and what its changelog must look like. */
+/** Describes how to create a state store for each task, and how to configure its changelog. */
 export interface StoreSpec {
   readonly name: string;
   readonly make: (buffer: StateBuffer) => StateStore;
   /** Whether changes go to a changelog topic, from which a lost store is restored. */
   readonly logged: boolean;
-  /** Configuration that the changelog topic is made with, beside what the store needs. */
+  /** Extra topic configuration for a new changelog, in addition to what the store requires. */
   readonly changelogConfigs?: Readonly<Record<string, string>> | undefined;
-  /** For stores whose entries expire: how long the changelog keeps them. */
+  /** The changelog's retention, for stores whose entries expire. */
   readonly retentionMs?: number | undefined;
-  /** Of its keys: tells which partition has one. */
+  /** The key serde, used to find the partition of a key. */
   readonly key?: Serde<unknown>;
   /** The store keeps earlier values of each key. */
   readonly isVersioned?: boolean;
-  /** Fills the store, which has no changelog then. */
+  /** The topic that populates the store. If set, the store has no changelog. */
   readonly source?: StoreSource | undefined;
 }
 
-/** A topic from which a store is filled, and restored when it is lost. */
+/** A topic from which a store is populated and restored. */
 export interface StoreSource {
   readonly topic: string;
   /** The node that reads the topic, and the processor that writes to the store. */

@@ -1,4 +1,4 @@
-/** The processor interface: what applications write where the operators of KStream and KTable do not reach. */
+/** The Processor API, for logic that the KStream and KTable operators cannot express. */
 import type { RecordMetadata, StreamRecord } from '../record.js';
 import type { StateStore } from '../state/stores.js';
 
@@ -6,24 +6,24 @@ export interface Processor<KIn, VIn, KOut, VOut> {
   /** Called once for each task, before its first record. */
   init?(context: ProcessorContext<KOut, VOut>): void;
   /**
-   * May return a promise. Records of other keys go on meanwhile, those of the same key wait, and a commit
-   * waits for all of them.
+   * Processes one record, and may return a promise. While it is pending, records with other keys continue and records
+   * with the same key wait. A commit waits for all pending promises.
    */
   process(record: StreamRecord<KIn, VIn>): void | Promise<void>;
   /**
-   * Called before each commit: forwards what the processor has held back, and says whether there was any. What it keeps
-   * beyond that is lost when the task ends.
+   * Called before each commit to forward buffered records. Returns whether there were any. Anything still buffered
+   * afterwards is lost when the task ends.
    */
   flush?(): boolean;
   /** Called once when the task ends or moves to another instance. */
   close?(): void;
 }
 
-/** A processor whose types the graph does not know any more. */
+/** A processor with its types erased. */
 export type AnyProcessor = Processor<never, never, unknown, unknown>;
 
 export type PunctuationType =
-  /** By the highest timestamp that the task has read: stands still without records. */
+  /** Stream time is the highest timestamp that the task has read. It advances only when records arrive. */
   'stream-time' | 'wall-clock-time';
 
 export interface Cancellable {
@@ -32,17 +32,17 @@ export interface Cancellable {
 
 export interface ProcessorContext<KOut, VOut> {
   readonly applicationId: string;
-  /** `SUBTOPOLOGY_PARTITION`, as Kafka writes it. */
+  /** The task id in Kafka's format, `SUBTOPOLOGY_PARTITION`. */
   readonly taskId: string;
-  /** Gives a record to all children, or to the one that is named. */
+  /** Forwards a record to all child nodes, or only to the named one. */
   forward(record: StreamRecord<KOut, VOut>, child?: string): void;
-  /** A store that this processor was connected to. */
+  /** Returns a state store that is connected to this processor. */
   getStateStore<S extends StateStore>(name: string): S;
-  /** Calls back every `intervalMs` of the chosen time. */
+  /** Schedules a punctuator that runs every `intervalMs` of stream time or wall-clock time. */
   schedule(intervalMs: number, type: PunctuationType, callback: (timestamp: number) => void): Cancellable;
-  /** Where the record under way came from; undefined in a punctuator. */
+  /** Returns the position of the current input record, or undefined in a punctuator. */
   recordMetadata(): RecordMetadata | undefined;
-  /** Asks for a commit soon, before commit.interval.ms is over. */
+  /** Requests an early commit, before commit.interval.ms elapses. */
   commit(): void;
   currentStreamTimeMs(): number;
   currentSystemTimeMs(): number;

@@ -1,10 +1,10 @@
 /**
- * One task: a sub-topology at work on one partition of its source topics. Takes records and the time, gives output
- * records and changes of state. It does no I/O; the runtime and the test driver run the same code.
+ * A task runs a sub-topology on one partition of its source topics. It takes records and the time, and produces output
+ * records and state changes. It does no I/O, so the runtime and the test driver run the same code.
  *
  * Invariants:
- *   TA1  a record has passed the whole sub-topology when `process` returns, except for asynchronous steps on its way
- *   TA2  asynchronous steps keep the order of records with the same key; other keys go on
+ *   TA1  a record has passed through the whole sub-topology when `process` returns, except for asynchronous steps
+ *   TA2  asynchronous steps preserve the order of records with the same key; other keys are not blocked
  *   TA3  `changes` is called only while nothing is pending, so that a commit covers whole records
  */
 import { StreamsError } from '../errors.js';
@@ -20,7 +20,7 @@ import { Punctuations } from './punctuations.js';
 import { UpdateCache } from './update-cache.js';
 import type { CacheMemory } from './update-cache.js';
 
-/** A record as a topic has it. */
+/** A serialized record read from a topic. */
 export interface InputRecord {
   readonly topic: string;
   readonly partition: number;
@@ -33,7 +33,7 @@ export interface InputRecord {
 
 export interface OutputRecord {
   readonly topic: string;
-  /** Undefined: by key. */
+  /** If undefined, the partition is chosen by key. */
   readonly partition: number | undefined;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
@@ -41,13 +41,13 @@ export interface OutputRecord {
   readonly headers: readonly Header[];
 }
 
-/** A record that could not be read, processed or written, and where. */
+/** A record that could not be deserialized, processed or produced, and where the failure occurred. */
 export interface FailedRecord {
   readonly phase: 'deserialization' | 'processing' | 'production';
   readonly node: string;
   readonly taskId: string;
   readonly metadata: RecordMetadata | undefined;
-  /** As it was read, where that is known. */
+  /** The original input record, if known. */
   readonly input: InputRecord | undefined;
   readonly error: Error;
 }
@@ -57,21 +57,21 @@ export interface DeadLetter {
   readonly value: Uint8Array | null;
   readonly key?: Uint8Array | null;
   readonly headers?: readonly Header[];
-  /** Milliseconds since the Unix epoch; that of the input record if absent. */
+  /** Milliseconds since the Unix epoch. Default: the input record's timestamp. */
   readonly timestamp?: number;
 }
 
-/** 'continue' leaves the record out, 'fail' ends the task. */
+/** 'continue' skips the record. 'fail' stops the task. */
 export type FailureResponse =
   | 'continue'
   | 'fail'
   | {
       readonly decision: 'continue' | 'fail';
-      /** Sent in place of the input record that `deadLetterTopic` would get; none are sent with 'fail'. */
+      /** Records to send instead of writing the input record to `deadLetterTopic`. Ignored with 'fail'. */
       readonly deadLetters?: readonly DeadLetter[];
     };
 
-/** Decides about a failed record. */
+/** Decides how to handle a failed record. */
 export type FailureHandler = (failed: FailedRecord) => FailureResponse;
 
 export interface TaskParts {
