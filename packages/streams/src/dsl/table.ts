@@ -1,4 +1,4 @@
-/** KTable: the newest value of each key, kept current by updates. */
+/** KTable: the latest value for each key, maintained from a stream of updates. */
 import { suppress, suppressedView } from '../processors/suppress.js';
 import type { Suppression } from '../processors/suppress.js';
 import * as steps from '../processors/table-steps.js';
@@ -18,11 +18,12 @@ import { KStream } from './stream.js';
 
 declare const rowsGo: unique symbol;
 
-/** Rows of such a table may go, and its stream has null for each that went. Only the compiler knows of it. */
+/** A compile-time marker for tables whose rows can be deleted. Their streams contain null values (tombstones). */
 export interface WithDeletions {
   readonly [rowsGo]: true;
 }
 
+/** A table of the latest value for each key, read from a topic or computed from other streams and tables. */
 export class KTable<K, V> {
   /** @internal */
   constructor(
@@ -33,9 +34,9 @@ export class KTable<K, V> {
     /** @internal */
     readonly traits: TableTraits,
     private readonly view: TableView,
-    /** The store that holds the table and can be queried by this name; undefined if there is none. */
+    /** The name by which the table's state store can be queried, or undefined if there is none. */
     readonly queryableStoreName: string | undefined,
-    /** How long windows of this table take late records; undefined without windows. */
+    /** How long this table's windows accept late records. Undefined if the table is not windowed. */
     private readonly windowGraceMs?: number | undefined,
   ) {}
 
@@ -70,8 +71,8 @@ export class KTable<K, V> {
   }
 
   /**
-   * Like `mapValues`, with the help of stores that were added to the builder. A join with the result transforms the values
-   * again, unless it is materialized.
+   * Like `mapValues`, with access to state stores added to the builder. Unless the result is materialized, a join with
+   * it runs the transformer again on each lookup.
    */
   transformValues<V2>(
     supply: () => ValueTransformerWithKey<K, V, V2>,
@@ -92,7 +93,7 @@ export class KTable<K, V> {
     return next as never;
   }
 
-  /** The table's updates as a stream. */
+  /** Returns the table's updates as a stream. */
   toStream(this: KTable<K, V> & WithDeletions): KStream<K, V | null>;
   toStream<K2>(this: KTable<K, V> & WithDeletions, keyOf: (key: K, value: V | null) => K2): KStream<K2, V | null>;
   toStream(): KStream<K, V>;
@@ -104,7 +105,7 @@ export class KTable<K, V> {
     return (keyOf === undefined ? stream : stream.selectKey(keyOf)) as never;
   }
 
-  /** Holds updates back; see `Suppressed`. */
+  /** Suppresses intermediate updates. See `Suppressed`. */
   suppress(this: KTable<K, V> & WithDeletions, suppressed: Suppression): KTable<K, V> & WithDeletions;
   suppress(suppressed: Suppression | Omit<Suppression, 'waitMs'>): KTable<K, V>;
   suppress(suppressed: Suppression | Omit<Suppression, 'waitMs'>): KTable<K, V> {
@@ -148,8 +149,8 @@ export class KTable<K, V> {
   }
 
   /**
-   * The values of keys that both tables have. With `foreignKeyOf`, each row meets the row of the other table that it
-   * refers to; null refers to none.
+   * Inner join on the keys of both tables. With `foreignKeyOf`, joins each row with the row of the other table that its
+   * foreign key refers to. A null foreign key matches no row.
    */
   join<V2, R>(
     other: KTable<K, V2>,
@@ -167,7 +168,7 @@ export class KTable<K, V> {
     return this.#joinAny('inner', other, second, third, fourth, fifth) as never;
   }
 
-  /** Like `join`, and rows of this table without a partner come out with null in its place. */
+  /** Like `join`, but rows of this table that have no match are joined with null. */
   leftJoin<V2, R>(
     other: KTable<K, V2>,
     joiner: (value: V, other: V2 | null) => R,
@@ -322,7 +323,10 @@ function joinedView(left: TableView, right: TableView, joiner: steps.Joiner, kin
   };
 }
 
-/** A table whose values were given new keys: updates take the old value from the old key and add the new one. */
+/**
+ * A table regrouped by a new key. Each update subtracts the old value from its group and adds the new value to its
+ * group.
+ */
 export class KGroupedTable<K, V> {
   /** @internal */
   constructor(
