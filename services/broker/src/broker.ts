@@ -1,13 +1,16 @@
 /**
- * The broker as a role: follows the metadata log, holds the replicas it is given, serves those it
- * leads, and lives with the controller (runtime/lifecycle.ts).
+ * The broker role. It follows the metadata log, hosts its assigned replicas, serves the partitions that it leads, and
+ * maintains its registration with the controller (runtime/lifecycle.ts).
  *
- * Start:  follow metadata -> know the cluster -> lock and open the log directory -> register -> be
- *         unfenced -> put stray logs aside -> serve.
- * Stop:   end members' streams -> ask for leave -> refuse new entries, end readers and watches, read no more of produce streams
- *         -> everything appended is stable and answered -> break off the rest -> close logs.
- * A broken invariant anywhere, or a controller that refuses this broker for good, ends the role
- * (`failed`). A log that fails takes only its partition offline.
+ * Startup:
+ *   follow metadata -> learn the cluster id -> lock and open the log directory -> register -> get unfenced
+ *   -> move stray logs aside -> serve
+ * Shutdown:
+ *   end group members' streams -> request a controlled shutdown -> reject new entries, end reads and watches,
+ *   stop reading produce streams -> wait until all appends are stable and acknowledged -> abort the rest -> close logs
+ *
+ * An invariant violation, or a permanent rejection by the controller, terminates the role (`failed`). A failed log
+ * takes only its own partition offline.
  */
 import { deferred } from '@barnabas/common';
 import { openLogDisks } from '@barnabas/log';
@@ -54,44 +57,47 @@ import { transactionServices } from './transaction/transaction-service.js';
 export interface BrokerOptions {
   readonly config: BrokerConfig;
   readonly environment: Environment;
-  /** Called once: for who needs to look into the metadata that the role follows. */
+  /** Called once, to give the caller access to the role's metadata. */
   readonly onMetadata?: (source: MetadataSource) => void;
-  /** To brokers, and to controllers unless `controllers` is given. */
+  /** Connects to brokers, and also to controllers unless `controllers` is set. */
   readonly connector: Connector;
-  /** To controllers, where they are called in another way than brokers. */
+  /** Connects to controllers, if they need a different connector than brokers. */
   readonly controllers?: Connector;
-  /** By which nodes reach brokers: inter.broker.listener.name, where it is given. */
+  /** inter.broker.listener.name, if set: the listener through which nodes reach brokers. */
   readonly interBrokerListener?: string | undefined;
-  /** Registered besides those of its listeners. */
+  /** Endpoints to register in addition to those of the broker's listeners. */
   readonly endpoints?: () => readonly { readonly name: string; readonly host: string; readonly port: number }[];
-  /** LevelDB under log.dir unless told otherwise. */
+  /** Defaults to LevelDB under log.dir. */
   readonly openLogs?: OpenLogs;
-  /** Where older segments go: remote.log.storage.location. */
+  /** Tiered storage for older segments: remote.log.storage.location. */
   readonly objects?: ObjectStore;
-  /** The way of mirrors to clusters of Apache Kafka; without it such links are refused. */
+  /** Connects mirrors to Apache Kafka clusters. If absent, such links are rejected. */
   readonly kafkaLink?: OpenKafkaLink;
-  /** What group coordinators are made with, changed: for a simulator that plants bugs. */
+  /** Overrides the group coordinator's options. The simulator uses it to inject bugs. */
   readonly coordinator?: ChangeCoordinator;
-  /** Disks and groups are looked at every half minute, for HistoryService. Traffic is counted in any case. */
+  /** Sample disks and groups every 30 seconds for HistoryService. Traffic is counted regardless. */
   readonly samplesHistory?: boolean;
-  /** Who looks on from inside. */
+  /** Observes the role's internal state. */
   readonly observer?: BrokerObserver;
 }
 
-/** For a simulator that checks the insides of a role while it runs; it changes nothing. */
+/** Read-only hooks that let the simulator inspect a running broker. */
 export interface BrokerObserver {
-  /** Called once, before anything is followed. */
+  /** Called once, before the broker starts following the metadata log. */
   onMetadata(source: MetadataSource): void;
   /** Called once, when the log directory is open. */
   onNode(node: ReplicaNode): void;
 }
 
-/** How a stop divides its grace: leave of the controller first, then what is on its way. */
+/** Shares of the shutdown grace period: first for controlled shutdown, then for draining requests in flight. */
 const LEAVE_SHARE = 0.6;
 const DRAIN_SHARE = 0.3;
-/** Closing logs in good order saves a recovery, so it may outlast a short grace; a dead disk may not hold it up for ever. */
+/**
+ * A clean close avoids log recovery, so it may outlast a short grace period. The limit keeps a dead disk from blocking
+ * shutdown forever.
+ */
 const SHORTEST_CLOSE_MS = 2_000;
-/** How long a commit within a transaction waits for the transaction's coordinator. */
+/** How long a transactional offset commit waits for the transaction coordinator. */
 const JOIN_TRANSACTION_MS = 10_000;
 
 export function createBroker(options: BrokerOptions): Role {
@@ -114,13 +120,13 @@ class Broker implements Role {
   readonly #metadataService: MetadataService;
   readonly #lifecycle: BrokerLifecycle;
   readonly #readers = new LogReaders(() => this.#serving().reads);
-  /** Where members' streams of this broker read and commit: at any broker of the cluster. */
+  /** Routes the fetches and offset commits of group members' streams to any broker in the cluster. */
   readonly #routing: NodeRouting;
   readonly #subscribe: SubscribeService;
   readonly #transact: TransactService;
   readonly #shares: RoutedShares;
   readonly #schemas: SchemaRegistry;
-  /** From the opening of the log directory on. */
+  /** Set once the log directory is open. */
   #node: ReplicaNode | undefined;
   #serves = false;
   #starting: Promise<void> | undefined;
@@ -136,7 +142,7 @@ class Broker implements Role {
     const configured = configuredBroker(nodeId, brokerConfigEntries(config));
     this.#environment = { ...options.environment, logger };
     this.failed = this.#failure.promise;
-    // The program that runs the role awaits `failed`. Where none does, the rejection must not end the process.
+    // The program that runs the role awaits `failed`. If nothing does, the rejection must not crash the process.
     this.failed.catch(() => {});
     this.#configs = new TopicConfigs(configured);
     this.#publisher = new ReplicaPublisher(nodeId, this.#configs);
@@ -362,7 +368,7 @@ class Broker implements Role {
   async #stop(graceMs: number): Promise<void> {
     const { logger } = this.#environment;
     logger.info('The broker stops', { graceMs });
-    // First: their clients resume elsewhere while this broker gives its leaderships away.
+    // End these streams first, so that their clients resume elsewhere while this broker hands over its leaderships.
     this.#subscribe.stop(stopping());
     this.#transact.stop(stopping());
     this.#shares.stop(stopping());
@@ -375,13 +381,13 @@ class Broker implements Role {
     await this.#schemas.close();
     this.#routing.close();
     this.#follower.stop();
-    // A start that is under way notices, and ends with what it was waiting for.
+    // A startup in progress notices the shutdown, and fails along with whatever it was waiting for.
     await this.#starting?.catch(() => {});
     if (this.#node !== undefined) await this.#within(this.#node.close(), Math.max(SHORTEST_CLOSE_MS, graceMs));
     logger.info('The broker has stopped');
   }
 
-  /** Ends what clients hold open, and sends the answers that are due: who serves the role need not wait for its clients. */
+  /** Ends clients' open streams and sends pending responses, so that the server need not wait for its clients. */
   async #drain(timeoutMs: number): Promise<void> {
     const stable = this.#node?.drain();
     const answered = this.#node?.serving.produce.stop(stopping());
@@ -391,7 +397,7 @@ class Broker implements Role {
     this.#node?.serving.produce.breakOff(stopping());
   }
 
-  /** Resolves when the work is done or the time is up. */
+  /** Resolves when the work completes or the timeout expires. */
   async #within(work: Promise<unknown>, ms: number): Promise<void> {
     const timeUp = deferred<void>();
     const timer = this.#environment.timers.after(ms, () => timeUp.resolve());
@@ -432,7 +438,7 @@ class Broker implements Role {
     try {
       return await this.#controller.allocateProducerIds(request, { timeoutMs: config['request.timeout.ms'] });
     } catch (error) {
-      // It is this broker that must register again, not the producer that is at its end.
+      // The stale epoch is the broker's. Do not pass the error on, or the producer would treat it as fatal.
       if (toBarnabasError(error).errorName !== 'STALE_BROKER_EPOCH') throw error;
       throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is registering with the controller: retry');
     }

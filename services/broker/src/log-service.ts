@@ -1,4 +1,4 @@
-/** barnabas.v1.LogService of a broker: one handler file for each call, put together here. */
+/** Assembles the broker's barnabas.v1.LogService from the individual handlers. */
 import type { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { produceOnce } from '@barnabas/log-service';
@@ -13,7 +13,7 @@ import { initProducerId } from './handlers/init-producer-id.js';
 import type { ProducerIds } from './handlers/init-producer-id.js';
 import type { BrokerMetrics, TimedRequest } from './runtime/metrics.js';
 
-/** Everything the calls need; there is none before the broker has opened its logs, nor once it stops. */
+/** The handlers' dependencies. Available from when the broker has opened its logs until it stops. */
 export interface Serving {
   readonly produce: ProduceHandler;
   readonly reads: LogReads;
@@ -22,7 +22,7 @@ export interface Serving {
   readonly producerIds: ProducerIds;
 }
 
-/** BROKER_NOT_AVAILABLE while there is nothing to serve with. */
+/** Throws BROKER_NOT_AVAILABLE if the broker is not serving. */
 export function whileServing(serving: Serving | undefined): Serving {
   if (serving !== undefined) return serving;
   throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is starting or stopping: wait and retry, or ask another');

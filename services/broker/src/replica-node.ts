@@ -1,6 +1,6 @@
 /**
- * Everything that a broker has once its log directory is open: logs, replicas, retention, both ends of
- * replication, and what its calls need. Opened and closed as a whole.
+ * The broker components that depend on an open log directory: logs, replicas, retention, both sides of replication, and
+ * the dependencies of the RPC handlers. They are opened and closed together.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { RemoteStore } from '@barnabas/log';
@@ -76,54 +76,54 @@ import { transactionTopic } from './transaction/transaction-topic.js';
 export type OpenLogs = (options: LogManagerOptions) => Promise<LogManager>;
 export type ChangeCoordinator = (options: GroupCoordinatorOptions) => GroupCoordinatorOptions;
 
-/** The ways to other nodes that replication uses. */
+/** The connections to other nodes that replication uses. */
 export interface ReplicationOptions {
-  /** A stream to that broker; undefined while the metadata has no address of it. */
+  /** Opens a stream to the broker. Returns undefined if the metadata has no address for it. */
   readonly openStream: (leaderId: number) => LeaderStream | undefined;
   readonly controller: Pick<ControllerClient, 'alterPartition' | 'reportOfflineReplicas'>;
-  /** Of this broker's registration; undefined while there is none. */
+  /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
 }
 
 export interface ReplicaNodeOptions {
   readonly config: BrokerConfig;
-  /** What a log directory is named by that is new. */
+  /** The id to assign if the log directory is new. */
   readonly newDirectoryId?: string;
   readonly environment: Environment;
   readonly openLogs: OpenLogs;
   readonly coordinator?: ChangeCoordinator;
-  /** Where older segments go; absent: they stay. */
+  /** Tiered storage for older segments. If absent, they stay on the local disk. */
   readonly objects?: ObjectStore;
   readonly kafkaLink?: OpenKafkaLink | undefined;
-  /** Those that group.consumer.assignors names. */
+  /** The assignors listed in group.consumer.assignors. */
   readonly assignors: readonly Assignor[];
   readonly configs: TopicConfigs;
   readonly publisher: ReplicaPublisher;
-  /** Where the newest image is read. */
+  /** Provides the latest metadata image. */
   readonly follower: Pick<MetadataSource, 'image' | 'waitFor'>;
   readonly metrics: BrokerMetrics;
-  /** Is told of disks and groups. */
+  /** Receives samples of disks and groups. */
   readonly history?: BrokerHistory;
-  /** Knows which tenants are full. */
+  /** Tracks which tenants are over their storage limit. */
   readonly tenants?: Pick<TenantMeter, 'check' | 'hasFull'>;
-  /** For topics that take records with registered schemas only. */
+  /** For topics with schema validation. */
   readonly schemas?: Pick<SchemaRegistry, 'read'>;
   readonly allocateProducerIds: () => Promise<ProducerIdBlock>;
   readonly replication: ReplicationOptions;
   readonly whenSure: WhenSure;
-  /** The way to leaders and coordinators. Without it there are no transactions here. */
+  /** Routes calls to leaders and coordinators. If absent, transactions are unavailable on this broker. */
   readonly router?: ClusterRouter;
-  /** Makes internal topics. */
+  /** Creates internal topics. */
   readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
-  /** Makes mirrors follow. Without it, or without a router, none do here. */
+  /** Required for mirroring on this broker, along with `router`. */
   readonly mirrorController?: MirrorController;
   readonly onFault: (fault: Error) => void;
 }
 
 export class ReplicaNode {
-  /** Locks and opens the log directory of this cluster; takes over what the metadata log gives this broker. */
+  /** Locks and opens this cluster's log directory, and applies the broker's current replica assignments. */
   static async open(options: ReplicaNodeOptions): Promise<ReplicaNode> {
-    // Logs are opened by the driver, so none goes offline before there is one.
+    // Only the driver opens logs, so none can go offline before it exists.
     const opened: { node?: ReplicaNode } = {};
     const { objects, environment, follower } = options;
     const { clusterId } = follower.image;
@@ -148,15 +148,15 @@ export class ReplicaNode {
   readonly serving: Serving;
   /** Serves followers. */
   readonly leaderSide: LeaderSide;
-  /** Coordinates the groups of the partitions of __consumer_offsets that are led here. */
+  /** Coordinates the groups whose __consumer_offsets partitions this broker leads. */
   readonly groups: GroupCoordinator;
-  /** Transactions coordinated here, and parts of others. */
+  /** Coordinates local transactions and participates in others. */
   readonly transactions: Transactions | undefined;
   /** Share groups coordinated here. */
   readonly shares: Shares | undefined;
-  /** What joins a transaction goes through here. */
+  /** Adds partitions and groups to transactions. */
   readonly gate: TransactionGate | undefined;
-  /** Topics that follow those of other clusters. */
+  /** Mirrors topics from other clusters. */
   readonly mirrors: Mirrors | undefined;
   /** Retention, compaction and tiering. */
   readonly cleanup: LogCleanup;
@@ -213,12 +213,12 @@ export class ReplicaNode {
     this.#sampleMetrics();
   }
 
-  /** The broker epoch under which this broker last stopped in good order; -1 if it did not. */
+  /** The broker epoch at the last shutdown if that was clean, or else -1. */
   get cleanShutdownEpoch(): number {
     return this.logs.cleanShutdownEpoch;
   }
 
-  /** Of the log directory. */
+  /** The id of the log directory. */
   get directoryId(): string | undefined {
     return this.logs.directoryId;
   }
@@ -228,7 +228,7 @@ export class ReplicaNode {
     return this.room.fullReplicas(this.driver.partitions());
   }
 
-  /** Once the broker has caught up with the metadata log. */
+  /** Starts replication and background work. Call once the broker has caught up with the metadata log. */
   async begin(): Promise<void> {
     const { config, environment, follower } = this.options;
     const keepMs = config['barnabas.log.stray.delete.delay.ms'];
@@ -243,7 +243,7 @@ export class ReplicaNode {
     this.#sampler?.start();
   }
 
-  /** After the replicas have heard of it. */
+  /** Call after the change has been applied to the replicas. */
   metadataChanged(changes: ImageChanges): void {
     this.groups.metadataChanged(changes);
     this.transactions?.coordinator.metadataChanged(changes);
@@ -253,9 +253,9 @@ export class ReplicaNode {
     this.mirrors?.metadataChanged(changes);
   }
 
-  /** Takes no new entries; resolves when everything appended is stable, and so answered. */
+  /** Rejects new entries. Resolves once all appends are stable and therefore acknowledged. */
   async drain(): Promise<void> {
-    // First: what coordinators decide from now on would not be appended.
+    // Stop the coordinators first, because their decisions could no longer be appended.
     this.#stopCoordinators();
     this.driver.refuseProduce();
     await Promise.all(this.logs.logs().map((log) => log.whenStable().catch(() => undefined)));
@@ -356,7 +356,7 @@ export class ReplicaNode {
       openStream: replication.openStream,
       windowBytes,
       timeoutMs: config['replica.socket.timeout.ms'],
-      // A replica in sync is never throttled: it would fall out.
+      // An in-sync replica is never throttled, because it would drop out of the ISR.
       isThrottled: ({ topic, partition, isr }) =>
         configs.throttledRate('follower') !== Infinity &&
         !isr.includes(nodeId) &&
@@ -566,7 +566,7 @@ export class ReplicaNode {
   }
 }
 
-/** One round of telling the parts of a transaction that it has ended. */
+/** Timeout for one round of notifying a transaction's participants of its outcome. */
 const TELL_PARTS_MS = 15_000;
 
 function stopping(): BarnabasError {

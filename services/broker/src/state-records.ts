@@ -1,4 +1,4 @@
-/** Records of the coordinators' internal topics, decoded for people: which group, id or partition, and its state. */
+/** Decodes records of the coordinators' internal topics for display: the group, id or partition, and its state. */
 import { CONSUMER_OFFSETS_TOPIC, internal, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
 import { assignedTopics, CONSUMERS, decodeGroupRecord, topicsOf } from './group/core/index.js';
 import { decodeShareRecord } from './share/core/index.js';
@@ -9,7 +9,7 @@ interface Encoded {
   readonly value: Uint8Array | null;
 }
 
-/** With the names of states beside their numbers, and what consumers of Kafka's classic protocol say beside its bytes. */
+/** Adds state names, and the decoded subscriptions and assignments of consumers that use Kafka's classic protocol. */
 function groupForPeople(record: Encoded): object {
   const decoded = decodeGroupRecord(record);
   if (decoded.type === 'currentAssignment' && decoded.value !== undefined) {
@@ -26,7 +26,7 @@ function groupForPeople(record: Encoded): object {
   return { ...decoded, value: { ...decoded.value, classic: { ...classic, members } } };
 }
 
-/** With the state's name beside its number. */
+/** Adds the state's name. */
 function transactionForPeople(record: Encoded): object {
   const { transactionalId, value } = decodeTransactionRecord(record);
   return value === undefined
@@ -40,6 +40,6 @@ const DECODERS: Readonly<Record<string, (record: Encoded) => object>> = {
   [TRANSACTION_STATE_TOPIC]: transactionForPeople,
 };
 
-/** Undefined for other topics. The decoder throws CORRUPT_MESSAGE. */
+/** Returns undefined for other topics. The decoder may throw CORRUPT_MESSAGE. */
 export const stateRecordDecoder = (topic: string): ((record: Encoded) => object) | undefined =>
   Object.hasOwn(DECODERS, topic) ? DECODERS[topic] : undefined;

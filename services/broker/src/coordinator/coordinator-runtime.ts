@@ -1,18 +1,18 @@
 /**
- * Runs one loaded shard on the log of its partition, under the rules of coordinator-shard.ts: decides,
- * appends, replays, and answers when what an answer rests on is committed.
+ * Runs one loaded shard on its partition's log, following the rules in coordinator-shard.ts. It gets a decision from
+ * the shard, appends and replays the records, and responds once the state behind the response is committed.
  *
- *   RU1  records are appended and replayed in the turn of their decision; an append that is refused leaves
- *        nothing behind: COORDINATOR_NOT_AVAILABLE. A decision that is cut off between two batches stands as
- *        far as it went, and its answer is the same
- *   RU2  every answer, refusals too, waits for the log end that its decision left behind. When that takes
- *        longer than `commitTimeoutMs`: REQUEST_TIMED_OUT if something was written, which may yet be
- *        committed; else COORDINATOR_NOT_AVAILABLE
- *   RU3  `stop` answers all that wait; nothing is decided afterwards
- *   RU4  ticks come from a timer
- *   RU5  an answer for which nothing was written waits until this broker can know whether it leads still
+ *   RU1  records are appended and replayed in the same turn as their decision. A rejected append changes nothing
+ *        and returns COORDINATOR_NOT_AVAILABLE. If a decision fails between two batches, the appended batches
+ *        remain in effect and the same error is returned
+ *   RU2  every response, including a rejection, waits until the log end as of its decision is committed. After
+ *        `commitTimeoutMs` it fails with REQUEST_TIMED_OUT if it wrote records, which may still be committed,
+ *        and otherwise with COORDINATOR_NOT_AVAILABLE
+ *   RU3  `stop` fails all waiting requests; no decisions are made afterwards
+ *   RU4  ticks are driven by a timer
+ *   RU5  a response that wrote nothing waits until this broker can tell whether it is still the leader
  *
- * Owns: when the shard is asked. Does not own: what it decides; loading (shard-loader.ts); who leads
+ * Owns: when the shard is called. Does not own: its decisions, loading (shard-loader.ts), or leadership
  * (coordinator.ts).
  */
 import { InvariantError } from '@barnabas/common';
@@ -28,13 +28,13 @@ import type { Outcome } from './outcome.js';
 import { encodeDecision } from './record-batches.js';
 import { nowOf } from './shard-loader.js';
 
-/** What the shard's owner does besides answering requests. */
+/** Hooks for work that the shard's owner does besides responding to requests. */
 export interface RuntimeHooks<R, Extra> {
-  /** These stand in the log, and in the shard. */
+  /** These records have been appended to the log and replayed into the shard. */
   written?(records: readonly R[]): void;
-  /** A decision was made, whatever became of its records. */
+  /** A decision was made, whether or not its records were appended. */
   decided?(decision: Extra): void;
-  /** After a decision that no request has asked for. */
+  /** Called after a decision that was not triggered by a request. */
   turnOver?(): void;
 }
 
@@ -54,16 +54,16 @@ export interface CoordinatorRuntimeOptions<C extends CoordinatorShard<R, Extra>,
 }
 
 const SCRATCH_BYTES = 4_096;
-/** Before an append that time or metadata asked for is tried again. */
+/** Delay before retrying an append that a timer or a metadata change triggered. */
 const RETRY_MS = 500;
 
 export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra = unknown> {
   readonly #waits: CommitWaits;
-  /** For one decision after the other (COL3 in coordinator-log.ts): buffers of their own would keep V8 collecting. */
+  /** Reused across decisions (COL3 in coordinator-log.ts) to avoid garbage collection pressure. */
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #stopped: BarnabasError | undefined;
   #tick: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Topics whose removal could not be written down yet; undefined: the shard has seen all metadata. */
+  /** Deleted topics whose removal has not been recorded yet. Undefined if the shard is up to date with the metadata. */
   #unseen: Map<string, TopicImage> | undefined;
 
   constructor(private readonly options: CoordinatorRuntimeOptions<C, R, Extra>) {
@@ -75,7 +75,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     return this.options.shard;
   }
 
-  /** Answers that wait for the high watermark. */
+  /** Number of responses waiting for the high watermark. */
   get waiting(): number {
     return this.#waits.size;
   }
@@ -84,14 +84,16 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     return this.#stopped;
   }
 
-  /** The shard is loaded: metadata is looked at, and time begins. `removed`: topics whose end was seen meanwhile. */
+  /**
+   * Applies the current metadata to the loaded shard and starts its timer. `removed`: topics deleted during loading.
+   */
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#unseen = new Map(removed);
     this.#lookAgain();
     this.#arm();
   }
 
-  /** After every change of the metadata, in order. */
+  /** Call after every metadata change, in order. */
   metadataChanged(changes: ImageChanges): void {
     if (this.#stopped !== undefined) return;
     if (this.#unseen !== undefined) {
@@ -107,12 +109,12 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     this.options.hooks.turnOver?.();
   }
 
-  /** The high watermark has moved. Called from inside of the log's turns: decides nothing. */
+  /** Called when the high watermark advances. It runs inside the log's turn, so it must not make decisions. */
   advance(): void {
     this.#waits.advance(this.options.log.highWatermark);
   }
 
-  /** Answers all that wait with the error. What was decided may yet be committed. */
+  /** Fails all waiting requests with the error. Their records may still be committed. */
   stop(error: BarnabasError): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
@@ -120,7 +122,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     this.#waits.fail(error);
   }
 
-  // --- deciding ---
+  // --- decisions ---
 
   decide<T>(decide: (shard: C, now: Now, image: MetadataImage) => CoordinatorDecision<R, T, Extra>): Outcome<T> {
     if (this.#stopped !== undefined) return { kind: 'failed', error: this.#stopped };
@@ -140,14 +142,14 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     return { kind: 'answer', response, endOffset: log.logEndOffset, wrote: records.length > 0 };
   }
 
-  /** Gives the shard what no record says, and may need one in time. */
+  /** Updates shard state without writing a record, and rearms the timer in case the shard needs to write one later. */
   learn(give: (shard: C, now: Now) => void): void {
     if (this.#stopped !== undefined) return;
     give(this.options.shard, nowOf(this.options.clock));
     this.#arm();
   }
 
-  /** Appends and replays; says why if not all of it could be appended. */
+  /** Appends and replays the records. Returns an error unless all of them were appended. */
   #write(records: readonly R[], now: Now): BarnabasError | undefined {
     const { shard, log, codec, hooks, commitTimeoutMs } = this.options;
     let batches;
@@ -175,8 +177,8 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
   }
 
   /**
-   * Resolves with the answer once it may leave. Rejects with what the shard refuses, and with what RU1 to RU3 say.
-   * `isPatient`: it waits for as long as this broker leads.
+   * Resolves with the response once it may be sent. Rejects with the shard's error, or as described in RU1 to RU3. With
+   * `isPatient`, it waits without a timeout for as long as this broker leads.
    */
   async committed<T>(outcome: Outcome<T>, { isPatient = false } = {}): Promise<T> {
     if (outcome.kind === 'failed') throw outcome.error;
@@ -188,11 +190,11 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
         if (!isPatient || this.#stopped !== undefined) throw error;
       });
     }
-    // What was written and is committed proves by itself that this broker led.
+    // A committed write is itself proof that this broker was the leader.
     const sure = outcome.kind === 'answer' && outcome.wrote ? undefined : this.options.whenSure();
     if (sure !== undefined) {
       await sure;
-      // Set when the shard has heard meanwhile that the lead has moved.
+      // Set if leadership moved during the wait.
       const stopped = this.#stopped as BarnabasError | undefined;
       if (stopped !== undefined) throw stopped;
     }
@@ -200,7 +202,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     return outcome.response;
   }
 
-  // --- time ---
+  // --- timers ---
 
   #arm(): void {
     if (this.#stopped !== undefined) return;
@@ -222,7 +224,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     const { shard, clock, image, hooks } = this.options;
     const now = nowOf(clock);
     for (const decision of shard.tick(now, image())) {
-      // What is refused stays due.
+      // If the append is rejected, the work remains due.
       this.#write(decision.records, now);
       hooks.decided?.(decision);
     }
@@ -231,7 +233,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     hooks.turnOver?.();
   }
 
-  /** Everything that the metadata may mean for the shard, where it is not known what it has seen of it. */
+  /** Re-evaluates all metadata, for when it is unknown which changes the shard has seen. */
   #lookAgain(): void {
     const removedTopics = this.#unseen ?? new Map<string, TopicImage>();
     const outcome = this.decide((shard, _now, image) =>
@@ -243,7 +245,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     this.options.hooks.turnOver?.();
   }
 
-  /** For what timers run: a fault there is the broker's. */
+  /** Runs a timer callback, and treats any exception as a broker fault. */
   guarded(run: () => void): void {
     try {
       run();

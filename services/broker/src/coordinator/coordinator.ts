@@ -1,14 +1,15 @@
 /**
- * The coordinators of one kind on this broker: a shard for each partition of an internal topic that it leads.
+ * Base class for a broker's coordinators. It keeps one shard for each partition of an internal topic that the broker
+ * leads.
  *
- * A shard lives as long as this broker leads its partition in one leader epoch:
+ * A shard exists for as long as this broker leads its partition in one leader epoch:
  *   loading   its log is being read                        COORDINATOR_LOAD_IN_PROGRESS
- *   active    it decides
- *   failed    its log could not be read; tried again       COORDINATOR_NOT_AVAILABLE
- * When the lead or the leader epoch moves it is dropped with all that waits (NOT_COORDINATOR, with the new
- * leader where the metadata names one), and loaded again if this broker leads again (SH4 of coordinator-shard.ts).
+ *   active    it handles requests
+ *   failed    its log could not be read; will be retried   COORDINATOR_NOT_AVAILABLE
+ * When the leader or leader epoch changes, the shard is dropped and its waiting requests fail with NOT_COORDINATOR,
+ * which names the new leader if there is one. It is reloaded if this broker leads again (SH4 in coordinator-shard.ts).
  *
- * Owns: which shards there are. Does not own: what they decide, how they are run (coordinator-runtime.ts).
+ * Owns: the set of shards. Does not own: their decisions, or running them (coordinator-runtime.ts).
  */
 import { InvariantError, growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
@@ -21,7 +22,7 @@ import type { InternalTopic } from './internal-topic.js';
 export interface CoordinatorOptions {
   readonly nodeId: number;
   readonly topic: InternalTopic;
-  /** The log of a partition that this broker leads; rejects when it does not, or the log has failed. */
+  /** Opens the log of a partition. Rejects if this broker does not lead it or the log has failed. */
   readonly openLog: (partition: number) => Promise<CoordinatorLog>;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
@@ -30,39 +31,39 @@ export interface CoordinatorOptions {
   readonly onFault: (fault: Error) => void;
 }
 
-/** A shard that is loaded. */
+/** A loaded shard. */
 export interface Runner {
-  /** What it coordinates, counted for the log. */
+  /** Number of entities that the shard coordinates, for logging. */
   readonly size: number;
   start(removed: ReadonlyMap<string, TopicImage>): void;
   metadataChanged(changes: ImageChanges): void;
-  /** Called from inside of the log's turns. */
+  /** Called from within the log's turn when the high watermark advances. */
   advance(): void;
   stop(error: BarnabasError): void;
 }
 
-/** Where a shard is being made. */
+/** The partition and leader epoch for which a shard is being loaded. */
 export interface ShardPlace {
   readonly partition: number;
   readonly leaderEpoch: number;
   readonly isOver: () => boolean;
 }
 
-/** A shard, or why it cannot be asked now. */
+/** An active shard, or the error that explains why it is unavailable. */
 export type RunningShard<S> =
   | { readonly kind: 'active'; readonly runner: S }
   | { readonly kind: 'none'; readonly error: BarnabasError };
 
-/** Logs that are read at once: more would only wait for the same disk. */
+/** Maximum number of logs loaded concurrently. More would only contend for the same disk. */
 const LOADS_AT_ONCE = 4;
-/** Before a log that could not be read is read again. */
+/** Backoff before retrying a log that could not be read. */
 const PAUSE = { minMs: 500, maxMs: 30_000 };
 
 interface Shard<S> {
   readonly topicId: string;
   readonly partition: number;
   readonly leaderEpoch: number;
-  /** Since when this broker leads, in monotonic milliseconds. */
+  /** When this broker became the leader, in monotonic milliseconds. */
   readonly since: number;
   /** Undefined while it is loading, or has failed. */
   runner: S | undefined;
@@ -71,32 +72,32 @@ interface Shard<S> {
   retry: Timer | undefined;
   unlisten: () => void;
   isOver: boolean;
-  /** Topics whose end was seen while it was loading. */
+  /** Topics that were deleted while the shard was loading. */
   readonly removed: Map<string, TopicImage>;
 }
 
 export abstract class Coordinator<S extends Runner> {
   readonly #shards = new Map<number, Shard<S>>();
-  /** Those that a request has asked for come first. */
+  /** The load queue. Shards that a request has asked for move to the front. */
   readonly #toLoad: Shard<S>[] = [];
-  /** For the log. */
+  /** Completed loads, for the summary log line. */
   readonly #loaded: { readonly size: number; readonly ms: number }[] = [];
   #loads = 0;
   #isServing = false;
-  /** Shards whose log has failed are looked for again. */
+  /** Timer that recreates shards whose log has failed. */
   #again: Timer | undefined;
   #stopped: BarnabasError | undefined;
 
   constructor(
     private readonly base: CoordinatorOptions,
-    /** In the log: "groups", "transactions". */
+    /** The noun used in log messages: "groups", "transactions". */
     private readonly what: string,
   ) {}
 
-  /** Reads the log into a shard; undefined once the place is over. */
+  /** Loads the log into a shard. Returns undefined if the shard was dropped meanwhile. */
   protected abstract load(log: CoordinatorLog, place: ShardPlace): Promise<S | undefined>;
 
-  /** From the lead of a partition to its first answer. */
+  /** Reports the time from gaining leadership of a partition to being able to respond. */
   protected abstract tookToLoad(ms: number): void;
 
   get nodeId(): number {
@@ -107,16 +108,16 @@ export abstract class Coordinator<S extends Runner> {
     return this.base.image();
   }
 
-  // --- which shards there are ---
+  // --- shard ownership ---
 
-  /** The broker serves: shards are loaded from now on. */
+  /** Starts loading shards. Called once the broker is serving. */
   begin(): void {
     if (this.#stopped !== undefined) return;
     this.#isServing = true;
     this.#follow();
   }
 
-  /** After the replicas have heard of it. */
+  /** Call after the change has been applied to the replicas. */
   metadataChanged(changes: ImageChanges): void {
     if (!this.#isServing) return;
     const isConcerned =
@@ -129,7 +130,7 @@ export abstract class Coordinator<S extends Runner> {
     }
   }
 
-  /** Refuses everything from now on, and answers what waits. */
+  /** Fails all waiting and future requests. */
   stop(error: BarnabasError): void {
     this.#stopped ??= error;
     this.#isServing = false;
@@ -137,15 +138,18 @@ export abstract class Coordinator<S extends Runner> {
     for (const shard of [...this.#shards.values()]) this.#drop(shard, error);
   }
 
-  // --- whom to ask ---
+  // --- request routing ---
 
-  /** The shard of a group or transactional id, once there is a topic for it. Rejects with NOT_COORDINATOR and those of the header. */
+  /**
+   * Returns the shard for a group id or transactional id, creating the internal topic if needed. Rejects with
+   * NOT_COORDINATOR or the errors listed in the file header.
+   */
   async runnerFor(id: string): Promise<S> {
     const topic = this.base.topic.image ?? (await this.base.topic.ensure());
     return this.#runner(topic, coordinatorPartition(id, topic.partitions.length));
   }
 
-  /** Every shard here. */
+  /** All shards on this broker. */
   runners(): RunningShard<S>[] {
     if (this.#stopped !== undefined) throw this.#stopped;
     return [...this.#shards.values()].map(({ runner, failure }) =>
@@ -153,7 +157,7 @@ export abstract class Coordinator<S extends Runner> {
     );
   }
 
-  /** Where the state is kept; made where it is missing. */
+  /** Returns the internal topic that stores the state, creating it if needed. */
   topic(): Promise<TopicImage> {
     return this.base.topic.ensure();
   }
@@ -185,7 +189,7 @@ export abstract class Coordinator<S extends Runner> {
         { partition },
       );
     }
-    // The metadata names this broker, which has not taken it up yet, or has just failed to.
+    // The metadata names this broker, but it has not started the shard yet or has just failed to.
     if (leader === this.base.nodeId) return loading();
     return new BarnabasError(
       'NOT_COORDINATOR',
@@ -194,9 +198,9 @@ export abstract class Coordinator<S extends Runner> {
     );
   }
 
-  // --- the lives of shards ---
+  // --- shard lifecycle ---
 
-  /** Brings the shards in step with the newest metadata. */
+  /** Reconciles the shards with the latest metadata. */
   #follow(): void {
     const topic = this.base.topic.image;
     const { nodeId, clock } = this.base;
@@ -283,7 +287,7 @@ export abstract class Coordinator<S extends Runner> {
     this.#loaded.push({ size, ms });
   }
 
-  /** One line for all that a broker takes over at once. */
+  /** Logs one summary line for all shards that were loaded together. */
   #saySo(): void {
     const loaded = this.#loaded.splice(0);
     if (loaded.length === 0) return;
@@ -292,13 +296,13 @@ export abstract class Coordinator<S extends Runner> {
     this.base.logger.info(`Coordinates ${this.what}`, { partitions: loaded.length, [this.what]: size, longestMs });
   }
 
-  /** The log says so before the metadata comes to this broker's shards; called from inside of the log's turn. */
+  /** Called from within the log's turn, before the corresponding metadata change reaches the shards. */
   #unavailable(shard: Shard<S>, cause: BarnabasError): void {
     const { partition } = shard;
     const { leader, leaderEpoch } = cause.facts ?? {};
     this.#drop(shard, new BarnabasError('NOT_COORDINATOR', cause.message, { partition, leader, leaderEpoch }));
     if (cause.errorName !== 'KAFKA_STORAGE_ERROR' || !this.#isServing) return;
-    // The only replica of the partition: metadata do not change when its disk has room again.
+    // Poll, because a partition's only replica recovers from a full disk without any metadata change.
     this.#again ??= this.base.timers.after(PAUSE.minMs, () => {
       this.#again = undefined;
       if (this.#isServing) this.#follow();

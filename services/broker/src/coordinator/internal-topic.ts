@@ -1,13 +1,13 @@
 /**
- * Makes an internal topic when it is needed and not there. The controller makes it once, however many
- * brokers ask (docs/protocols/groups.md, section 12).
+ * Creates an internal topic on demand. The controller creates it once, even if several brokers ask
+ * (docs/protocols/groups.md, section 12).
  */
 import type { Logger } from '@barnabas/common';
 import type { MetadataSource, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, errorFromProto, toBarnabasError } from '@barnabas/protocol';
 
-/** How the topic is made. */
+/** The settings with which the topic is created. */
 export interface InternalTopicShape {
   readonly name: string;
   readonly partitions: number;
@@ -15,7 +15,7 @@ export interface InternalTopicShape {
   /** The configuration key of the replication factor, for messages. */
   readonly replicationKey: string;
   readonly segmentBytes: number;
-  /** min.insync.replicas; undefined: the default of all topics. */
+  /** min.insync.replicas. If undefined, the default for all topics applies. */
   readonly minInSyncReplicas?: number;
 }
 
@@ -38,12 +38,12 @@ export class InternalTopic {
     return this.shape.name;
   }
 
-  /** The topic, if there is one. */
+  /** The topic, if it exists. */
   get image(): TopicImage | undefined {
     return this.options.source.image.topics.named(this.name);
   }
 
-  /** Resolves when this broker knows of the topic; rejects with COORDINATOR_NOT_AVAILABLE when that fails. */
+  /** Creates the topic if needed, and resolves once this broker sees it. Rejects with COORDINATOR_NOT_AVAILABLE. */
   async ensure(): Promise<TopicImage> {
     for (let asked = false; ; asked = true) {
       const { image } = this;
@@ -76,7 +76,7 @@ export class InternalTopic {
     if (created) {
       const { replicationFactor: replicas } = result;
       logger.info(`${name} was made`, { partitions: result.partitions, replicationFactor: replicas });
-      // A cluster of one broker is a trial or a single server, and has no replication by design.
+      // A single-broker cluster is a trial or a standalone server, and is unreplicated by design.
       if (replicas < replicationFactor && source.image.brokers.size > 1) {
         logger.warn(`${name} has fewer replicas than configured, because too few brokers are available`, {
           action: `start more brokers and raise it with barnabas reassign, or lower ${replicationKey}`,

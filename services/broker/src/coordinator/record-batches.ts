@@ -1,6 +1,6 @@
 /**
- * Decisions as record batches, and back. A decision that is larger than a batch may be is cut into
- * several; every prefix of its records is sound.
+ * Encodes decisions as record batches and decodes them. A decision that exceeds the batch size is split across batches,
+ * which is safe because every prefix of its records is consistent.
  */
 import { BarnabasError, BatchBuilder, RecordReader, forEachBatch } from '@barnabas/protocol';
 import type { RecordHeader } from '@barnabas/protocol';
@@ -12,7 +12,7 @@ export interface DecisionBatch<R> {
   readonly records: readonly R[];
 }
 
-/** A batch is closed at this size, so that a large decision does not hold up what is behind it. */
+/** Target batch size, so that a large decision does not delay the writes after it. */
 const USUAL_BATCH_BYTES = 256 * 1024;
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
 
@@ -20,11 +20,11 @@ export interface EncodeOptions<R> {
   readonly codec: RecordCodec<R>;
   readonly maxBatchBytes: number;
   readonly timestamp: number;
-  /** Memory for the first batch, which is mostly the only one: not to be used until the batch is done with. */
+  /** Buffer for the first batch, which is usually the only one. Do not reuse it while that batch is in use. */
   readonly scratch: Buffer;
 }
 
-/** Throws RECORD_LIST_TOO_LARGE for a record that no batch can hold: then nothing is to be appended. */
+/** Throws RECORD_LIST_TOO_LARGE if a record does not fit in any batch. Nothing may be appended in that case. */
 export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<R>): DecisionBatch<R>[] {
   const { codec, maxBatchBytes, timestamp, scratch } = options;
   const batches: DecisionBatch<R>[] = [];
@@ -55,7 +55,7 @@ export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<
   return batches;
 }
 
-/** The records of stored batches, in order. Throws CORRUPT_MESSAGE for what this version does not know. */
+/** Decodes the records of stored batches in order. Throws CORRUPT_MESSAGE for unrecognized records. */
 export function* decodeDecisions<R>(batches: readonly Buffer[], codec: RecordCodec<R>): Generator<R> {
   for (const bytes of batches) {
     const places: number[] = [];

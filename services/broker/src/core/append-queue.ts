@@ -1,9 +1,9 @@
 /**
- * The appends of one leader that are not committed yet, in the order of their offsets, with two
- * marks: what the leader's own disk has (stable), and what every in-sync replica has (committed).
+ * A leader's uncommitted appends in offset order. Tracks two positions: stable (on the leader's disk) and committed (on
+ * every in-sync replica).
  *
- * Each step hands back the entries whose acks it satisfies. An entry answered early, by its
- * deadline, keeps its place: its bytes still count when they are committed.
+ * Advancing either position returns the entries whose acks are now satisfied. An entry that has timed out stays in the
+ * queue, because its bytes still count when they are committed.
  */
 import { assert } from '@barnabas/common';
 import { Fifo } from './fifo.js';
@@ -13,21 +13,21 @@ export class AppendQueue<Token> {
   readonly #appends = new Fifo<PendingProduce<Token>>();
   /** Entries before this sequence number are stable. */
   #stableSequence = 0;
-  /** Retries of batches that the log already had: they wait for offsets, but bring no bytes. Rare. */
+  /** Retries of batches already in the log. They wait for an offset but add no bytes. Rare. */
   #duplicates: PendingProduce<Token>[] = [];
   #committedBytes = 0;
 
-  /** Bytes committed since the log was opened; only differences mean anything. */
+  /** Bytes committed since the log was opened. Only the difference between two readings is meaningful. */
   get committedBytes(): number {
     return this.#committedBytes;
   }
 
-  /** Appends not committed yet. */
+  /** Number of uncommitted appends. */
   get length(): number {
     return this.#appends.length + this.#duplicates.length;
   }
 
-  /** End of the first append not committed yet. */
+  /** End offset of the first uncommitted append. */
   get firstEndOffset(): number | undefined {
     return this.#appends.peek()?.endOffset;
   }
@@ -74,14 +74,14 @@ export class AppendQueue<Token> {
     return satisfied;
   }
 
-  /** Empties the queue and returns what still has no answer. */
+  /** Empties the queue and returns the entries that have had no response. */
   abandon(): PendingProduce<Token>[] {
     const all = [...this.#appends.drain(), ...this.#duplicates.splice(0)];
     this.#stableSequence = this.#appends.tailSequence;
     return all.filter((produce) => !produce.answered);
   }
 
-  /** Entries that still wait for an answer; for checks. */
+  /** Entries still waiting for a response. Used by checks. */
   *unanswered(): Generator<PendingProduce<Token>> {
     for (let at = this.#appends.headSequence; at < this.#appends.tailSequence; at++) {
       const produce = this.#appends.at(at);

@@ -1,12 +1,12 @@
 /**
- * Turns what has changed in the metadata image into what that means for one broker's replicas.
- * Removals come first: a topic deleted and created again in one step is two incarnations.
+ * Translates metadata image changes into assignment changes for one broker's replicas. Removals come first, because a
+ * topic that is deleted and recreated in one step is two distinct topics.
  */
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
 import type { AssignmentChange, ReplicaConfig } from './assignment.js';
 
-/** The settings of a topic as they hold on this broker. */
+/** Returns a topic's effective configuration on this broker. */
 export type ConfigOfTopic = (topic: string) => ReplicaConfig;
 
 export function assignmentChanges(
@@ -40,7 +40,7 @@ function unassignMoved(nodeId: number, before: TopicImage, now: TopicImage, resu
   });
 }
 
-/** Every partition of `topic` held here that `previous` had otherwise, or not at all. */
+/** Assigns each local partition of `topic` that is new or has changed since `previous`. */
 function assignChanged(
   nodeId: number,
   topic: TopicImage,

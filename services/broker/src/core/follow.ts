@@ -1,58 +1,57 @@
 /**
- * Where the logs of a leader and a follower part, and what the follower does about it. Pure functions
- * over numbers; both ends use them, the real ones and those of models.
+ * Log divergence detection: where a follower's log diverges from its leader's, and how the follower truncates. These
+ * pure functions are used by both leader and follower, in production and in test models.
  *
- * Protocol: docs/protocols/replication.md, section 3, "Where logs part".
+ * Protocol: docs/protocols/replication.md, section 3.
  */
 import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 
-/** What a follower says of itself when it asks a leader to go on from its log end. */
+/** A follower's request to replicate from its log end offset. */
 export interface Follow {
   readonly brokerId: number;
-  /** Of the registration that the stream's hello named. */
+  /** The broker epoch given in the stream's hello message. */
   readonly brokerEpoch: number;
-  /** In which the follower believes the other side to lead. */
+  /** The epoch in which the follower believes the recipient to be the leader. */
   readonly leaderEpoch: number;
-  /** Of the partition as the follower knows it. */
+  /** The latest partition epoch known to the follower. */
   readonly partitionEpoch: number;
-  /** Of the follower's last batch; -1 if it has never held one. */
+  /** Leader epoch of the follower's last batch, or -1 if it has never had one. */
   readonly lastEpoch: number;
   readonly logStartOffset: number;
   readonly logEndOffset: number;
-  /** Of the follower's log; undefined in older releases. */
+  /** The value in the follower's log. Older releases do not send it. */
   readonly tombstonesExpiredTo?: number | undefined;
   /** The follower can read the partition from tiered storage. */
   readonly hasRemoteStorage?: boolean | undefined;
 }
 
-/** The leader's answer. */
+/** The leader's response to a Follow request. */
 export type FollowPosition =
-  /** The follower's whole log is a part of the leader's. */
+  /** The follower's entire log matches the leader's. */
   | { readonly kind: 'agreed' }
-  /** The largest epoch of the leader's log that is not above the follower's last, and where it ends. */
+  /** The largest epoch in the leader's log that does not exceed the follower's last epoch, and its end offset. */
   | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: number }
-  /** The follower's log cannot be continued: the follower empties it, and begins at this offset. */
+  /** The follower's log cannot be continued. The follower must empty it and restart at this offset. */
   | { readonly kind: 'restart'; readonly offset: number; readonly source?: CopySource };
 
-/** How far a leader is. */
+/** The leader's current offsets. */
 export interface LeaderMark {
   readonly highWatermark: number;
   readonly logStartOffset: number;
   readonly logEndOffset: number;
 }
 
-/** The leader's end of one followed partition: told what becomes of it. The core only passes
- * it on. */
+/** The leader's side of one follower's subscription to a partition. The core only passes it through. */
 export interface FollowSink {
   positioned(position: FollowPosition): void;
-  /** Refused, or over; nothing follows. */
+  /** The subscription was rejected or has ended. No further calls follow. */
   ended(error: BarnabasError): void;
   /** The leader's log end, high watermark or log start has moved. */
   moved(): void;
 }
 
-/** What a follower does to its log before it asks again. */
+/** The change that a follower makes to its log before it sends the next Follow request. */
 export type Reshape =
   | { readonly kind: 'truncate'; readonly to: number }
   | { readonly kind: 'restart'; readonly at: number; readonly source?: CopySource };
@@ -62,7 +61,7 @@ interface LogBounds {
   readonly logEndOffset: number;
 }
 
-/** `found` is what the leader's log has for the largest epoch that is not above the follower's last. */
+/** `found` is the leader's entry for the largest epoch that does not exceed the follower's last epoch. */
 export function positionOf(leader: LogBounds, follow: Follow, found: EpochEndOffset | undefined): FollowPosition {
   const restart: FollowPosition = { kind: 'restart', offset: leader.logStartOffset };
   if (follow.logEndOffset < leader.logStartOffset) return restart;
@@ -73,8 +72,8 @@ export function positionOf(leader: LogBounds, follow: Follow, found: EpochEndOff
 }
 
 /**
- * What to cut off. `found` is what the follower's own log has for the largest epoch that is not above
- * the answered one. The log becomes strictly shorter, or is emptied, so that asking again comes to an end.
+ * Decides how to truncate the follower's log. `found` is the follower's entry for the largest epoch that does not
+ * exceed the one in the leader's response. The log is always shortened or emptied, so the exchange terminates.
  */
 export function reshapeFor(
   own: LogBounds,
@@ -86,17 +85,17 @@ export function reshapeFor(
     const { offset, source } = position;
     return { kind: 'restart', at: offset, ...(source && { source }) };
   }
-  // Every batch here is of an epoch that the leader's log does not have. What was below our log start was
-  // committed, so the leader has it or has deleted it, too: this log is emptied, and keeps its log start.
-  // Otherwise, with a deletion of records that reached this replica and not the one that leads now:
-  //   1. F is eligible and holds 8 to 17 of epoch 2, deleted below 8; 8 was the high watermark.
-  //   2. L leads with 0 to 7 of epochs 0 and 1, which is all that was committed.
-  //   3. F restarts at 0. L dies, F is elected, and gives out offsets below 8 a second time.
+  // Every local batch belongs to an epoch that the leader's log lacks. Records below the local log start were
+  // committed, so the leader either has them or has deleted them too. Empty the log but keep its start offset.
+  // Otherwise, if a DeleteRecords request reached this replica but not the current leader:
+  //   1. F is eligible and holds offsets 8 to 17 of epoch 2. It deleted everything below 8, the high watermark.
+  //   2. L leads with offsets 0 to 7 of epochs 0 and 1, which is all that was committed.
+  //   3. F restarts at 0. L dies, F is elected, and F assigns offsets below 8 a second time.
   if (found === undefined) {
     const isEmpty = own.logEndOffset === own.logStartOffset;
     return isEmpty ? { kind: 'restart', at: leaderLogStart } : { kind: 'truncate', to: own.logStartOffset };
   }
-  // Of an epoch that only the leader knows nothing can be said yet: the next question is about ours before it.
+  // If only the leader has that epoch, the result is not final: the next request names the local epoch before it.
   const to = found.leaderEpoch === position.epoch ? Math.min(found.endOffset, position.endOffset) : found.endOffset;
   return to < own.logEndOffset ? { kind: 'truncate', to } : { kind: 'restart', at: leaderLogStart };
 }

@@ -1,8 +1,8 @@
 /**
- * The follower's part: asks its leader where their logs part, brings its own in line, takes batches,
- * acknowledges. One question at a time, each under a handle of its own.
+ * Follower logic: asks the leader where their logs diverge, truncates the local log to match, then appends and
+ * acknowledges batches. A partition has one Follow request at a time, each with its own handle.
  *
- * Does not own: streams (replication/), the log (the runtime does what the effects say).
+ * Does not own: streams (replication/) or the log (the runtime executes the effects).
  * Protocol: docs/protocols/replication.md, sections 3 and 5.
  */
 import type { Emit, EventOf } from './events.js';
@@ -27,12 +27,12 @@ export class FollowerControl<Token> {
 
   constructor(private readonly options: FollowerControlOptions<Token>) {}
 
-  /** From here on leaders are followed. */
+  /** Enables replication from leaders. */
   start(): void {
     this.#started = true;
   }
 
-  /** Begins with whatever the partition needs next to follow its leader, if it has one. */
+  /** Takes the next step toward following the partition's leader, if it has one. */
   begin(partition: Partition<Token>): void {
     const { following } = partition;
     if (following === undefined || !this.#started) return;
@@ -41,8 +41,8 @@ export class FollowerControl<Token> {
   }
 
   /**
-   * Stops following the earlier leader. Late events about it, such as a stream that opens or a pause that ends,
-   * no longer have an effect.
+   * Stops following the previous leader. Late events for it, such as a stream opening or a backoff elapsing, are
+   * ignored.
    */
   end(partition: Partition<Token>, following: FollowerState): void {
     following.phase = 'idle';
@@ -50,7 +50,7 @@ export class FollowerControl<Token> {
     this.options.emit({ type: 'detach', partition, leader: following.leader });
   }
 
-  /** The metadata log has said something new of a partition whose leader is the same: what was refused may go now. */
+  /** The partition's metadata has changed but its leader has not. A rejected request may now succeed, so retry. */
   reassigned(partition: Partition<Token>): void {
     const { following } = partition;
     if (following?.phase === 'pausing') this.#attach(partition, following);
@@ -113,7 +113,7 @@ export class FollowerControl<Token> {
     if (following?.expects('fetching', handle) === true) this.#take(partition, following, mark);
   }
 
-  /** The disk has more. */
+  /** The stable end offset has advanced. */
   stable(partition: Partition<Token>): void {
     const { following } = partition;
     if (following === undefined) return;
@@ -159,7 +159,7 @@ export class FollowerControl<Token> {
     this.#advance(partition, following);
   }
 
-  /** As far as the own disk is: the high watermark first, since the log start may not pass it. */
+  /** Advances the high watermark and then the log start, which must not pass it. Both stop at the stable end. */
   #advance(partition: Partition<Token>, following: FollowerState): void {
     if (partition.advanceHighWatermark()) this.options.emit({ type: 'highWatermark', partition });
     const logStartOffset = Math.min(following.leaderLogStartOffset, partition.stableEndOffset);

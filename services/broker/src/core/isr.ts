@@ -1,29 +1,29 @@
 /**
- * The in-sync set of one partition as its leader has it: what is committed, and the one change that
- * is on its way to the controller. Says who counts for the high watermark; decides nothing about lag.
+ * The leader's view of a partition's ISR: the committed set, and at most one change in flight to the controller. It
+ * determines which replicas count toward the high watermark, but does not detect lag.
  *
  * Invariants:
  *   P7  the maximal ISR contains the committed ISR
- *   P9  at most one change is pending, and it builds on the committed partition epoch
+ *   P9  at most one change is pending, and it is based on the committed partition epoch
  * Protocol: docs/protocols/replication.md, sections 4 and 7 (races 7, 8).
  */
 import { assert } from '@barnabas/common';
 
-/** Of another registration than this the member may not be admitted (KIP-903); -1 for the leader itself. */
+/** A member is admitted only under this broker epoch (KIP-903). The epoch is -1 for the leader itself. */
 export interface ProposedMember {
   readonly brokerId: number;
   readonly brokerEpoch: number;
 }
 
-/** An ISR that the leader wants, as it goes to the controller. */
+/** An ISR change that the leader sends to the controller. */
 export interface IsrProposal {
   readonly leaderEpoch: number;
-  /** That it builds on. */
+  /** The partition epoch on which the change is based. */
   readonly partitionEpoch: number;
   readonly isr: readonly ProposedMember[];
 }
 
-/** What became of a proposal, as far as it is known. */
+/** The outcome of a proposal, as far as it is known. */
 export type IsrAnswer =
   | {
       readonly kind: 'committed';
@@ -33,16 +33,16 @@ export type IsrAnswer =
       readonly eligibleLeaderReplicas: readonly number[];
       readonly partitionEpoch: number;
     }
-  /** The partition has moved on, perhaps by an earlier attempt: the metadata log will tell. */
+  /** The partition has changed, possibly through an earlier attempt. The metadata log will have the result. */
   | { readonly kind: 'superseded' }
-  /** It was not done, and this attempt never will be. */
+  /** This attempt was not applied and never will be. */
   | { readonly kind: 'refused' }
-  /** It may have been done, or may yet be. */
+  /** The change may have been applied, or may still be. */
   | { readonly kind: 'unknown' };
 
 interface PendingChange {
   readonly proposal: IsrProposal;
-  /** Some attempt may still be on its way. */
+  /** An earlier attempt may still be in flight. */
   readonly uncertain: boolean;
   /** Brokers that an earlier attempt may yet admit. All of them belong to the maximal ISR. */
   readonly admitted: readonly number[];
@@ -64,7 +64,7 @@ export class InSyncSet {
     return this.#committed;
   }
 
-  /** Members that are committed, or may be soon: all replicas that count for the high watermark. */
+  /** The committed members plus those being added: every replica that counts toward the high watermark. */
   get maximal(): readonly number[] {
     return this.#maximal;
   }
@@ -83,7 +83,7 @@ export class InSyncSet {
     this.#setPending({ proposal, uncertain: false, admitted });
   }
 
-  /** The metadata log or the controller says what is committed; true if that ends the pending change. */
+  /** Applies a committed ISR from the metadata log or the controller. Returns true if it ends the pending change. */
   commit(isr: readonly number[], partitionEpoch: number): boolean {
     this.#committed = isr;
     this.#partitionEpoch = partitionEpoch;
@@ -92,7 +92,10 @@ export class InSyncSet {
     return ended;
   }
 
-  /** What to send again: the same, or what voids it. Undefined: nothing, the change is dropped or waits. */
+  /**
+   * Returns the proposal to send next: either the same one, or one that invalidates it. Returns undefined if the change
+   * is dropped or has to wait for the metadata log.
+   */
   answered(
     answer: Exclude<IsrAnswer, { kind: 'committed' }>,
     memberOf: (brokerId: number) => ProposedMember,
@@ -108,8 +111,8 @@ export class InSyncSet {
       this.#setPending(undefined);
       return undefined;
     }
-    // An earlier attempt may arrive after this refusal, and fit. A committed change moves the partition
-    // epoch, after which it cannot; until then the brokers that it would admit count.
+    // An earlier attempt may still arrive after this rejection and succeed. Committing any change bumps the partition
+    // epoch, which rules that out. Until then, the brokers it would admit stay in the maximal ISR.
     const { leaderEpoch, partitionEpoch } = pending.proposal;
     const proposal = { leaderEpoch, partitionEpoch, isr: this.#committed.map(memberOf) };
     this.#setPending({ ...pending, proposal });

@@ -1,8 +1,8 @@
 /**
- * One leader epoch of one partition as its leader sees it: the in-sync set, and how far each of the
- * other replicas is. Each epoch gets a new state, so that no report from an earlier one counts (R3).
+ * The leader's state for one partition in one leader epoch: the ISR and each follower's progress. Each epoch gets a new
+ * state, so reports from earlier epochs never count (R3).
  *
- * Does not own: log offsets and the high watermark (partition.ts), effects (leader-control.ts).
+ * Does not own: log offsets and the high watermark (partition.ts), or effects (leader-control.ts).
  * Protocol: docs/protocols/replication.md, section 4.
  */
 import { assert } from '@barnabas/common';
@@ -10,32 +10,32 @@ import type { Follow, FollowSink } from './follow.js';
 import { InSyncSet } from './isr.js';
 import type { IsrProposal, ProposedMember } from './isr.js';
 
-/** What the metadata log says of a broker, as far as it matters here. */
+/** The part of a broker's metadata that the leader needs. */
 export interface BrokerView {
   readonly epoch: number;
-  /** Neither fenced nor on its way out. */
+  /** The broker is neither fenced nor shutting down. */
   readonly serves: boolean;
 }
 
-/** A log end that has not been told. */
+/** An offset that has not been reported. */
 const UNKNOWN = -1;
 
-/** Another replica, as it has spoken to this leader in this epoch. */
+/** A follower's state, as reported to this leader in this epoch. */
 export class FollowerReplica {
-  /** Of the registration it speaks under; -1 if it has not spoken. */
+  /** The follower's broker epoch, or -1 before its first request. */
   brokerEpoch = -1;
-  /** The stream on which it follows now. */
+  /** The follower's current stream. */
   sink: FollowSink | undefined;
-  /** Stable, as acknowledged; -1 if it has not been since the last follow. */
+  /** The acknowledged stable end offset, or -1 if there has been no acknowledgement since the last Follow. */
   logEndOffset = UNKNOWN;
   logStartOffset = UNKNOWN;
-  /** Its disk had no room when it last spoke. */
+  /** The follower's disk was full at its last report. */
   isFull = false;
-  /** When it last had everything that the leader had; monotonic milliseconds. */
+  /** When the follower was last fully caught up, in monotonic milliseconds. */
   caughtUpAt: number;
-  /** A follow counts only if it was made at this partition epoch or later (race 9). */
+  /** The minimum partition epoch that a Follow request must carry (race 9). */
   notBefore = -1;
-  /** The leader's log end some time ago, and when that was. */
+  /** An earlier sample of the leader's log end offset, and the time of that sample. */
   #sampledEnd = Infinity;
   #sampledAt = 0;
 
@@ -49,7 +49,7 @@ export class FollowerReplica {
   follows(follow: Follow, sink: FollowSink): void {
     this.brokerEpoch = follow.brokerEpoch;
     this.sink = sink;
-    // Its log may be another one than it was.
+    // The follower's log may have been replaced.
     this.logEndOffset = UNKNOWN;
     this.logStartOffset = UNKNOWN;
     this.isFull = false;
@@ -66,14 +66,14 @@ export class FollowerReplica {
     this.#sampledAt = now;
   }
 
-  /** Out of sync once it has not had everything for longer than `maxLagMs`, or has no room for the rest. */
+  /** A follower lags if it has not caught up for more than `maxLagMs`, or if it is behind and its disk is full. */
   lags(leaderLogEnd: number, now: number, maxLagMs: number): boolean {
     if (this.logEndOffset >= leaderLogEnd) this.caughtUpAt = now;
     else if (this.isFull) return true;
     return now - this.caughtUpAt > maxLagMs;
   }
 
-  /** Drops all that the follower has reported. It has to send a new Follow that knows this partition epoch. */
+  /** Discards the follower's reports. It must send a new Follow with at least this partition epoch. */
   forget(notBefore: number): FollowSink | undefined {
     const { sink } = this;
     this.notBefore = notBefore;
@@ -118,14 +118,14 @@ export class LeaderState {
     return this.#followers.size > 0;
   }
 
-  /** Takes over the committed replicas and ISR; returns the sinks of followers that have to send a new Follow. */
+  /** Applies the committed replicas and ISR. Returns the sinks of followers that must send a new Follow. */
   commit(replicas: readonly number[], isr: readonly number[], partitionEpoch: number, now: number): FollowSink[] {
     const jumped = partitionEpoch > this.committedEpoch + 1;
     const over: FollowSink[] = [];
     for (const [id, follower] of this.#followers) {
       if (replicas.includes(id)) {
-        // The follower may have been removed and added again in between, with another log than it reported
-        // (race 9). A member of the ISR cannot have been: only this leader would have admitted it again.
+        // In the skipped epochs the follower may have been removed and added again, with a different log than it
+        // reported (race 9). That is impossible for an ISR member, since only this leader could readmit it.
         if (!jumped || isr.includes(id)) continue;
       } else {
         this.#followers.delete(id);
@@ -144,7 +144,7 @@ export class LeaderState {
     return over;
   }
 
-  /** The lowest stable log end of the maximal ISR, given the leader's own; -1 while a member has not spoken. */
+  /** The lowest stable end offset in the maximal ISR, given the leader's own; -1 until all members have reported. */
   lowestLogEnd(own: number): number {
     let lowest = own;
     for (const id of this.isr.maximal) {
@@ -154,7 +154,7 @@ export class LeaderState {
     return lowest;
   }
 
-  /** The lowest log start of the replicas whose brokers serve, given the leader's own; -1 while one has not spoken. */
+  /** The lowest log start offset on serving brokers, given the leader's own; -1 until all of them have reported. */
   lowWatermark(own: number, serves: (brokerId: number) => boolean): number {
     let lowest = own;
     for (const { brokerId, logStartOffset } of this.#followers.values()) {
@@ -185,7 +185,7 @@ export class LeaderState {
       : this.#proposal([...isr.committed, ...joining]);
   }
 
-  /** The removal of members that lag; undefined if none does, or another change is pending. */
+  /** Proposes removing the lagging members. Returns undefined if there are none or another change is pending. */
   removal(leaderLogEnd: number, now: number, maxLagMs: number): IsrProposal | undefined {
     const { isr } = this;
     const staying = isr.committed.filter(

@@ -1,28 +1,28 @@
 /**
- * One partition as the broker that holds a replica of it sees it: its role, log ends, high watermark,
- * and the produce entries that wait. Does no I/O; the controls turn what changes here into effects.
+ * The local replica of a partition: its role, log offsets, high watermark and waiting produce entries. It does no I/O.
+ * The control classes turn its state changes into effects.
  *
- * State of the log:
- *   closed    not used yet since the broker started         -> opening
- *   opening   offsets are not known: it is being opened, truncated or emptied; entries wait in line
+ * Log states:
+ *   closed    not used since the broker started             -> opening
+ *   opening   being opened, truncated or emptied; offsets are unknown and entries are queued
  *                                                           -> online, offline
- *   online    offsets are known                             -> opening (a follower's), offline
- *   offline   the log has failed; says why                  -> opening, once no replica counts on it
- *   removed   the replica is no longer here                 (final; late events about it are dropped)
+ *   online    offsets are known                             -> opening (on a follower), offline
+ *   offline   the log has failed, with a reason             -> opening, once no replica depends on it
+ *   removed   the replica is no longer on this broker       (final; late events are dropped)
  *
- * Role: leader (leader-state.ts) or follower (follower-state.ts) of the assignment's leader epoch, or
- * neither while the partition has no leader.
+ * Role: leader (leader-state.ts) or follower (follower-state.ts) in the assignment's leader epoch, or neither while the
+ * partition has no leader.
  *
  * Invariants (checked after every event):
  *   P1  logStartOffset <= highWatermark <= stableEndOffset <= logEndOffset
- *   P2  the high watermark never falls within a leader epoch, while the log is not reshaped
+ *   P2  the high watermark never decreases within a leader epoch, unless the log is truncated or emptied
  *   P3  a leader's ISR is a subset of the replicas and contains the leader
- *   P4  appends wait in the order of their offsets, and none of them waits for what has happened
- *   P5  an entry is answered once
- *   P6  entries wait only at an online leader, or while its log is being opened
- *   P7, P9 are in isr.ts; P8 holds where the watermark moves (advanceHighWatermark)
- *   P10 a follower fetches only with its log online
- *   P11 a partition leads or follows, in the leader epoch of its assignment, never both
+ *   P4  appends wait in offset order, and none waits for an offset that has already been reached
+ *   P5  an entry gets exactly one response
+ *   P6  entries wait only on a leader whose log is online or being opened
+ *   P7, P9 are in isr.ts; P8 is enforced in advanceHighWatermark
+ *   P10 a follower fetches only while its log is online
+ *   P11 a partition either leads or follows in the leader epoch of its assignment, never both
  * Protocol: docs/protocols/produce.md, section 3; docs/protocols/replication.md.
  */
 import { InvariantError, assert } from '@barnabas/common';
@@ -43,24 +43,24 @@ export type LogState =
   | {
       readonly kind: 'offline';
       readonly reason: string;
-      /** Set if it holds less than was written to it. */
+      /** Set if the log has lost records. */
       readonly lost?: LostOffsets | undefined;
       /** The next report asks the controller to elect this replica again. */
       readonly isRetry?: boolean;
     }
   | { readonly kind: 'removed' };
 
-/** Offsets with which a log opens. */
+/** The offsets of a newly opened log. */
 export interface OpenedLog {
   readonly logStartOffset: number;
   readonly logEndOffset: number;
-  /** As checkpointed; only a lower bound. */
+  /** The checkpointed value, which is only a lower bound. */
   readonly highWatermark: number;
-  /** Knows which transactions are undecided; without it there are none. */
+  /** Tracks undecided transactions. If absent, there are none. */
   readonly transactions?: { lastStableOffset(highWatermark: number): number } | undefined;
 }
 
-/** What a new assignment means for the replica's part. */
+/** The effect of a new assignment on the replica's role. */
 export interface RoleChange {
   /** The leader or its epoch has changed. */
   readonly isNewEpoch: boolean;
@@ -79,7 +79,7 @@ export class Partition<Token = unknown> {
   readonly topicId: string;
   readonly partition: number;
   readonly appends = new AppendQueue<Token>();
-  /** Entries that came before the log was open. */
+  /** Entries that arrived before the log was open. */
   readonly waitingForLog = new Fifo<PendingProduce<Token>>();
 
   #assignment: Assignment;
@@ -94,9 +94,9 @@ export class Partition<Token = unknown> {
   #stableEndOffset = 0;
   #highWatermark = 0;
   #transactions: OpenedLog['transactions'];
-  /** The leader epoch in which the log was last made to fit `cut`. */
+  /** The leader epoch in which `cut` was last applied to the log. */
   #cutInEpoch = -1;
-  /** What P2 compares with. */
+  /** The previous values, for checking P2. */
   #checkedEpoch = -1;
   #checkedHighWatermark = -1;
 
@@ -131,7 +131,7 @@ export class Partition<Token = unknown> {
   get partitionEpoch(): number {
     return this.#assignment.partitionEpoch;
   }
-  /** As committed. */
+  /** The committed ISR. */
   get isr(): readonly number[] {
     return this.#assignment.isr;
   }
@@ -141,19 +141,19 @@ export class Partition<Token = unknown> {
   get eligibleLeaderReplicas(): readonly number[] {
     return this.#assignment.eligibleLeaderReplicas;
   }
-  /** What this replica has lost for good, by the metadata log. It serves no client until the loss is accepted. */
+  /** Records permanently lost, according to the metadata log. No client is served until the loss is accepted. */
   get lost(): LostOffsets | undefined {
     return this.#assignment.lost?.isAccepted === false ? this.#assignment.lost : undefined;
   }
-  /** This replica leads without what it has lost. The controller is to hear that it does. */
+  /** This replica leads after an accepted data loss, and must confirm that to the controller. */
   get isLossAccepted(): boolean {
     return this.isLeader && this.#assignment.lost?.isAccepted === true;
   }
-  /** Its records come from another cluster, and from nowhere else. */
+  /** The partition accepts records only from its source cluster. */
   get isMirror(): boolean {
     return this.#assignment.isMirror === true;
   }
-  /** Where this leader's log has to be cut, if it has not been: only the log knows. */
+  /** The truncation that this leader may still have to apply. Only the log can tell whether it is needed. */
   get pendingCut(): LogCut | undefined {
     const { cut, leaderEpoch } = this.#assignment;
     const isDue = cut !== undefined && this.isLeader && this.#cutInEpoch < leaderEpoch;
@@ -174,18 +174,18 @@ export class Partition<Token = unknown> {
   get logEndOffset(): number {
     return this.#logEndOffset;
   }
-  /** What this replica's own disk has, as flush.messages defines it. */
+  /** End offset of the records that are durable on the local disk, as defined by flush.messages. */
   get stableEndOffset(): number {
     return this.#stableEndOffset;
   }
   get highWatermark(): number {
     return this.#highWatermark;
   }
-  /** First offset of an undecided transaction, or the high watermark. It moves only when that does. */
+  /** First offset of an undecided transaction, or else the high watermark. Moves only with the high watermark. */
   get lastStableOffset(): number {
     return this.#transactions?.lastStableOffset(this.#highWatermark) ?? this.#highWatermark;
   }
-  /** How many in-sync replicas acks=all needs: a topic cannot ask for more than it has. */
+  /** The ISR size that acks=all requires: min.insync.replicas, capped at the replication factor. */
   get requiredIsr(): number {
     return Math.min(this.config['min.insync.replicas'], this.replicas.length);
   }
@@ -197,7 +197,7 @@ export class Partition<Token = unknown> {
     return this.#highWatermark < (this.#leading?.epochStartOffset ?? 0);
   }
 
-  /** Why this broker cannot serve the partition as its leader; undefined if it can. */
+  /** Returns an error if this broker cannot serve the partition as its leader. */
   refusal(leaderEpoch?: number): BarnabasError | undefined {
     if (this.#log.kind === 'removed') return refusals.unknownPartition(this);
     if (this.leader === -1) return refusals.noLeader(this);
@@ -208,7 +208,7 @@ export class Partition<Token = unknown> {
     return undefined;
   }
 
-  /** Why this broker cannot serve readers, of whatever role it is; undefined if it can. */
+  /** Returns an error if this broker cannot serve reads, as either leader or follower. */
   readRefusal(leaderEpoch?: number): BarnabasError | undefined {
     if (this.isLeader || this.#following === undefined) return this.refusal(leaderEpoch);
     if (this.#log.kind === 'removed') return refusals.unknownPartition(this);
@@ -225,12 +225,12 @@ export class Partition<Token = unknown> {
     return refusals.unknownLeaderEpoch(this, leaderEpoch, this.leaderEpoch);
   }
 
-  /** Takes over what the metadata log says of the same replica. */
+  /** Applies updated metadata for this replica. */
   assign(assignment: Assignment, now: number): RoleChange {
     const before = this.#assignment;
     assert(assignment.topicId === this.topicId, 'an assignment belongs to its replica', { topic: this.topic });
     if (assignment.partitionEpoch < before.partitionEpoch) {
-      // The controller's answer was quicker than its log; only the configuration has no epoch.
+      // The controller's response arrived ahead of the metadata log. Apply only the configuration, which has no epoch.
       this.#assignment = { ...before, config: assignment.config };
       return { isNewEpoch: false, over: NO_SINKS };
     }
@@ -259,12 +259,12 @@ export class Partition<Token = unknown> {
     now: number,
   ): readonly FollowSink[] {
     const { isr, eligibleLeaderReplicas, partitionEpoch } = committed;
-    // An ISR that is committed says that all of it can be used.
+    // A committed ISR implies that all of its members are usable.
     this.#assignment = { ...this.#assignment, isr, eligibleLeaderReplicas, partitionEpoch, lost: undefined };
     return this.#leading?.commit(this.replicas, isr, partitionEpoch, now) ?? NO_SINKS;
   }
 
-  /** Its offsets are not known until it is open (again). */
+  /** Marks the log as being opened or reopened. Its offsets are unknown until that completes. */
   opening(): void {
     assert(this.#log.kind !== 'opening' && this.#log.kind !== 'removed', 'a log is opened once', {
       log: this.#log.kind,
@@ -272,7 +272,7 @@ export class Partition<Token = unknown> {
     this.#log = OPENING;
   }
 
-  /** The log is being cut where the source of the mirror has other records. */
+  /** Marks the log as being truncated to the point where the mirror diverges from its source. */
   cutting(): void {
     this.opening();
     this.#cutInEpoch = this.leaderEpoch;
@@ -302,15 +302,15 @@ export class Partition<Token = unknown> {
   }
 
   /**
-   * Whether this leader must step down for a follower instead of truncating it. That is so if its own log may be an
-   * older copy, and the follower could be elected and has a more recent log, by Raft's comparison. Nothing was committed
-   * in this epoch without that follower, so stepping down loses nothing.
+   * Whether this leader must step down in favor of a follower instead of making it truncate. It must if its own log may
+   * be an older copy, and the follower is electable and has a more recent log by Raft's comparison. Nothing was
+   * committed in this epoch without that follower, so stepping down loses nothing.
    *
-   * `epochEndOffset`: where the latest epoch of this log that is not above the follower's last one ends.
+   * `epochEndOffset` is the end offset of this log's latest epoch that does not exceed the follower's last epoch.
    */
   isOutdatedBy({ brokerId, lastEpoch, logEndOffset }: Follow, epochEndOffset: number | undefined): boolean {
     const start = this.#leading?.epochStartOffset;
-    // A mirror is cut on purpose.
+    // A mirror's truncation is intentional.
     if (!this.#isUnconfirmed || start === undefined || this.#assignment.cut !== undefined) return false;
     if (!this.isr.includes(brokerId) && !this.eligibleLeaderReplicas.includes(brokerId)) return false;
     if (lastEpoch < 0 || lastEpoch >= this.leaderEpoch) return false;
@@ -322,7 +322,7 @@ export class Partition<Token = unknown> {
     return sinksOf(this.#leading);
   }
 
-  /** The log cannot be read now. Returns the sinks of its followers, whose streams of this partition must end. */
+  /** Called when the log becomes unreadable. Returns the sinks of the followers, whose subscriptions must end. */
   dropFollowers(): readonly FollowSink[] {
     const sinks = sinksOf(this.#leading);
     for (const follower of this.#leading?.followers() ?? []) follower.sink = undefined;
@@ -353,11 +353,11 @@ export class Partition<Token = unknown> {
   logStartMoved(logStartOffset: number): void {
     assert(logStartOffset >= this.#logStartOffset, 'the log start offset only grows', { to: logStartOffset });
     this.#logStartOffset = logStartOffset;
-    // A follower cuts its log up to its stable end, whatever it had heard of the watermark.
+    // A follower advances its log start up to its stable end, even past the high watermark it last received.
     if (!this.isLeader && this.#highWatermark < logStartOffset) this.#highWatermark = logStartOffset;
   }
 
-  /** Moves the high watermark to where its role allows it; true if it moved. */
+  /** Advances the high watermark as far as the replica's role allows. Returns true if it moved. */
   advanceHighWatermark(): boolean {
     if (this.#log.kind !== 'online') return false;
     const allowed = this.#allowedHighWatermark();
@@ -367,7 +367,7 @@ export class Partition<Token = unknown> {
     return true;
   }
 
-  /** Runs after every event, so that what explains a failure is put together only when there is one. */
+  /** Runs after every event, so diagnostics are built only when a check fails. */
   checkInvariants(): void {
     const { kind } = this.#log;
     if (this.isLeader && !this.#isrIsSound()) this.#broken('P3: the ISR is a subset of the replicas with the leader');
@@ -406,8 +406,9 @@ export class Partition<Token = unknown> {
 
   #allowedHighWatermark(): number {
     if (this.#leading !== undefined) {
-      // Below the minimum there may be eligible leader replicas that lack what this leader would commit
-      // (KIP-966), and while there are any, whatever the minimum is by now, they are counted on to have it.
+      // Below min.insync.replicas, eligible leader replicas may lack the records that this leader would commit
+      // (KIP-966). They are assumed to have every committed record, so hold the high watermark while any exist, even if
+      // the minimum has changed since.
       const isHeld = this.isUnderMinIsr || this.eligibleLeaderReplicas.length > 0;
       return isHeld ? -1 : this.#leading.lowestLogEnd(this.#stableEndOffset);
     }

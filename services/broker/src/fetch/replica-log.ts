@@ -1,11 +1,11 @@
 /**
- * What this broker gives the reading side of LogService: the replicas that it leads, and those that it follows for
- * readers that say in which rack they stand.
+ * The broker's implementation of LogService reads. It serves from leader replicas, and also from follower replicas for
+ * consumers that specify a rack.
  *
- * An offset that is looked up has an error of its own: those of leader-lookup.ts, UNKNOWN_LEADER_EPOCH (the client
- * knows of a later leader), INVALID_REQUEST (no spec, a negative time or offset), KAFKA_STORAGE_ERROR,
- * OFFSET_NOT_AVAILABLE (a new leader does not know yet what is committed: anything but earliest, which it does know;
- * KIP-207). Only what is below the high watermark can be found. READ_COMMITTED makes `latest` the last stable offset.
+ * Each offset lookup can fail independently, with the errors of leader-lookup.ts, UNKNOWN_LEADER_EPOCH (the client
+ * knows a later epoch), INVALID_REQUEST (no spec, or a negative timestamp or offset), KAFKA_STORAGE_ERROR, or
+ * OFFSET_NOT_AVAILABLE (a new leader does not yet know what is committed, KIP-207; `earliest` still works). Lookups
+ * find only offsets below the high watermark. With READ_COMMITTED, `latest` is the last stable offset.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
@@ -26,9 +26,9 @@ export interface ReplicaLogParts extends ReplicaReadParts {
 const KiB = 1024;
 
 const LIMITS: ReadLimits = {
-  // Far more than a consumer has partitions; each costs memory, so there is an end.
+  // Bounds memory use, and is far above the number of partitions that a consumer reads.
   maxSubscriptions: 10_000,
-  // Batches on their way between log and client: enough to keep both busy.
+  // Bytes in flight between the log and the client: enough to keep both busy.
   consumeBytes: 1024 * KiB,
   consumeMessageBytes: 256 * KiB,
 };
@@ -75,7 +75,7 @@ export class ReplicaLog implements LogReads {
     return () => this.#listeners.delete(listener);
   }
 
-  /** After the replicas have heard of it. */
+  /** Call after the change has been applied to the replicas. */
   metadataChanged(): void {
     for (const listener of [...this.#listeners]) listener();
   }
@@ -84,7 +84,7 @@ export class ReplicaLog implements LogReads {
     this.parts.metrics.fetchFailed(topic, error.errorName);
   }
 
-  /** Their batches have been counted. */
+  /** Does nothing: the batches have already been counted. */
   consumed(): void {}
 
   async #answer(
@@ -96,7 +96,7 @@ export class ReplicaLog implements LogReads {
     const { lookup, driver } = this.parts;
     try {
       const replica = rack === '' ? lookup.partition(entry) : lookup.readable(entry);
-      // A client that knows an older epoch only is served all the same: this leader is the newer one.
+      // A client with an older epoch is still served, because this leader is the more recent one.
       if (currentLeaderEpoch > replica.leaderEpoch) {
         throw refusals.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
       }
@@ -119,7 +119,7 @@ export class ReplicaLog implements LogReads {
   }
 }
 
-/** What a leader may answer before its high watermark has reached its epoch. */
+/** Lookups that a leader may serve before its high watermark has reached the start of its epoch. */
 const WITHOUT_WATERMARK: ReadonlySet<string> = new Set(['earliest', 'earliestLocal', 'endOfEpoch']);
 const NO_SPEC = 'an entry says what it asks for: earliest, latest, timestamp_ms or another spec';
 const NOTHING: TimestampAndOffset = { offset: -1, timestamp: -1, leaderEpoch: -1 };
@@ -133,7 +133,7 @@ async function find(
   const { logStartOffset, highWatermark, lastStableOffset, leaderEpoch } = replica;
   const readCommitted = isolationLevel === v1.IsolationLevel.READ_COMMITTED;
   const limit = readCommitted ? lastStableOffset : highWatermark;
-  // Otherwise a reader that has read to the end might be told that there is less.
+  // Otherwise a consumer that has read to the end could see the end offset move backward.
   const needsWatermark = spec !== undefined && !WITHOUT_WATERMARK.has(spec.$case);
   if (replica.isHighWatermarkBehindEpoch && needsWatermark) throw refusals.offsetNotAvailable(replica);
   switch (spec?.$case) {
@@ -156,7 +156,7 @@ async function find(
     case 'endOfEpoch': {
       const end = log.endOffsetForEpoch(spec.endOfEpoch);
       if (end !== undefined) return { offset: end.endOffset, timestamp: -1, leaderEpoch: end.leaderEpoch };
-      // Its records are deleted, if it had any. Told of no end, a reader takes its place for lost and begins elsewhere.
+      // The epoch's records, if any, have been deleted. Without an end offset the consumer would reset its position.
       return spec.endOfEpoch < 0 ? undefined : { offset: logStartOffset, timestamp: -1, leaderEpoch: spec.endOfEpoch };
     }
     case undefined:
@@ -164,7 +164,7 @@ async function find(
   }
 }
 
-/** Where the leader's disk and the remote store part the log. */
+/** Offsets at the boundary between the leader's local log and tiered storage. */
 async function remoteOffset(
   asked: 'earliestLocal' | 'latestTiered' | 'earliestPendingUpload',
   { logStartOffset, leaderEpoch }: ReplicaPartition,

@@ -1,17 +1,17 @@
 /**
- * What one client reads of this broker's replicas: its subscriptions, its credit, and whose turn it is. Knows nothing
- * of the client's stream, which packages/log-service serves.
+ * One client's reads from this broker's replicas: its subscriptions, its flow-control credit, and their scheduling. The
+ * client's stream itself is handled by packages/log-service.
  *
- * Errors of a subscription come in its `ended` message, or are thrown at once: UNKNOWN_TOPIC_OR_PARTITION,
- * INVALID_TOPIC_EXCEPTION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, FENCED_LEADER_EPOCH,
- * UNKNOWN_LEADER_EPOCH, OFFSET_OUT_OF_RANGE, KAFKA_STORAGE_ERROR.
+ * A subscription's errors are either thrown immediately or sent in its `ended` message: UNKNOWN_TOPIC_OR_PARTITION,
+ * INVALID_TOPIC_EXCEPTION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
+ * OFFSET_OUT_OF_RANGE, KAFKA_STORAGE_ERROR.
  *
  * Invariants:
  *   F1  nothing at or above the high watermark is sent
- *   F2  batches of a subscription go out in order, each once, and nothing follows its `ended`
- *   F3  a message with batches goes out only while credit is above 0, so that it is overdrawn by at most one message
- *   F4  what MAX_READS reads bring is read ahead, at most, of a client that does not read or grants no credit
- * Fairness: subscriptions that have something to send take turns, one read each.
+ *   F2  a subscription's batches are sent once each and in order, and nothing follows its `ended`
+ *   F3  batches are sent only while credit is positive, so credit is overdrawn by at most one message
+ *   F4  read-ahead is limited to MAX_READS reads for a client that stops reading or granting credit
+ * Fairness: subscriptions with data to send are served round-robin, one read each.
  * Protocol: docs/protocols/fetch.md.
  */
 import { InvariantError, assert } from '@barnabas/common';
@@ -31,18 +31,18 @@ import { checkInLog, isInLog, surelyLeads } from './offset-range.js';
 import type { ReadReplicaSelector } from './read-replica.js';
 import { Subscription } from './subscription.js';
 
-/** Reads on their way for one stream: enough to keep a disk busy while messages go out. */
+/** Maximum reads in flight per stream: enough to keep a disk busy while messages are being sent. */
 const MAX_READS = 4;
-/** Larger batches are messages of their own: to copy them into one would cost more than a message. */
+/** Larger batches are sent in their own message, because copying them would cost more than an extra message. */
 const LARGE_BATCH_BYTES = 64 * 1024;
 
 const NO_BATCHES = Buffer.alloc(0);
 
-/** What all clients' reads share. */
+/** Dependencies shared by the reads of all clients. */
 export interface ReplicaReadParts {
   readonly lookup: LeaderLookup;
   readonly driver: ReplicaDriver;
-  /** replica.selector.class; undefined: readers read from leaders. */
+  /** replica.selector.class. If undefined, consumers read from leaders. */
   readonly selector: ReadReplicaSelector | undefined;
   readonly whenSure: WhenSure;
   readonly timers: Timers;
@@ -52,12 +52,12 @@ export interface ReplicaReadParts {
   readonly onFault: (fault: InvariantError) => void;
 }
 
-/** A message to be. */
+/** The contents of one outgoing message. */
 interface Parcel {
   readonly batches: readonly Buffer[];
   readonly bytes: number;
   readonly nextOffset: number;
-  /** Of what one read has brought. */
+  /** Whether this is the last message from its read. */
   readonly isLast: boolean;
 }
 
@@ -68,10 +68,10 @@ interface Unsent extends Parcel {
 export class ReplicaReads implements PartitionReads {
   readonly #subscriptions = new Set<Subscription>();
   readonly #ready = new Fifo<Subscription>();
-  /** Read, and waiting for credit or for the sink. */
+  /** Data that has been read and is waiting for credit or for the sink. */
   readonly #unsent = new Fifo<Unsent>();
   #credit = 0;
-  /** Bytes that reads on their way may bring. */
+  /** Credit reserved by reads in flight, in bytes. */
   #reserved = 0;
   #reads = 0;
   #blocked = false;
@@ -102,7 +102,7 @@ export class ReplicaReads implements PartitionReads {
     this.#pump();
   }
 
-  /** The sink takes messages again. */
+  /** Called when the sink accepts messages again. */
   drained(): void {
     this.#blocked = false;
     this.#pump();
@@ -118,14 +118,14 @@ export class ReplicaReads implements PartitionReads {
 
   // --- subscriptions ---
 
-  /** Undefined where the client is to read from another replica. */
+  /** Returns undefined if the client is redirected to another replica. */
   #start(request: v1.FetchSubscribe): Subscription | undefined {
     const { lookup, driver, timers, maxMessageBytes } = this.parts;
     const { rack = '' } = request;
     const at = (rack === '' ? lookup.partition : lookup.readable).bind(lookup);
     const partition = at(request, request.leaderEpoch);
-    // Of an epoch that has not begun here nothing can be compared: this replica is behind the reader, and
-    // what its log lacks may well be committed.
+    // The client has read from an epoch that this replica has not seen, so the logs cannot be compared. This replica is
+    // behind, and the records that it lacks may be committed.
     const { lastFetchedEpoch = -1 } = request;
     if (lastFetchedEpoch > partition.leaderEpoch) {
       throw refusals.unknownLeaderEpoch(partition, lastFetchedEpoch, partition.leaderEpoch);
@@ -155,7 +155,7 @@ export class ReplicaReads implements PartitionReads {
   #opened(subscription: Subscription, isSure = false): void {
     const { partition, position } = subscription;
     if (!partition.isLeader && position > partition.highWatermark) {
-      // There may be more, which only the leader knows: what this log lacks is on its way, not gone.
+      // The leader may have more. The missing offsets have not been replicated yet, so they are not out of range.
       this.#end(subscription, refusals.notReachedHere(partition, position, partition.highWatermark));
       return;
     }
@@ -169,12 +169,12 @@ export class ReplicaReads implements PartitionReads {
       return;
     }
     subscription.state = 'waiting';
-    // Tells the client where the partition stands, also when there is nothing to read.
+    // Send the partition's current offsets, even if there is nothing to read.
     this.#send(this.#message(subscription, NO_BATCHES, position));
     this.#consider(subscription);
   }
 
-  /** What its reader would hear makes it begin elsewhere. */
+  /** Confirms leadership before returning an error that would make the consumer reset its position. */
   #makeSure(subscription: Subscription, check: typeof checkInLog): void {
     const { partition, position } = subscription;
     check(partition, position, this.parts.whenSure).then(
@@ -185,7 +185,7 @@ export class ReplicaReads implements PartitionReads {
     );
   }
 
-  /** Puts the subscription in line if it has something to send and is not in line already. */
+  /** Queues the subscription if it has data to send and is not already queued. */
   #consider(subscription: Subscription): void {
     if (subscription.state !== 'waiting') return;
     if (!subscription.isDue(() => this.#consider(subscription))) return;
@@ -203,7 +203,7 @@ export class ReplicaReads implements PartitionReads {
 
   // --- reading and sending ---
 
-  /** Sends what was read and starts reads, as far as credit, sink and turns allow. */
+  /** Sends buffered data and starts new reads, as far as credit, the sink and scheduling allow. */
   #pump(): void {
     this.#flush();
     this.#readOn();
@@ -250,7 +250,7 @@ export class ReplicaReads implements PartitionReads {
     let bytes = 0;
     for (const batch of result.batches) bytes += batch.length;
     if (bytes === 0 && result.nextOffset === subscription.position) {
-      // A gap up to the limit: wait for it to move.
+      // Only an offset gap remains before the limit. Wait for the limit to advance.
       subscription.state = 'waiting';
     } else if (subscription.holdsBack(bytes, result.nextOffset >= maxOffset)) {
       subscription.state = 'waiting';
@@ -264,7 +264,7 @@ export class ReplicaReads implements PartitionReads {
     for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
       const isWanted = next.subscription.state === 'reading';
       if (isWanted && (this.#blocked || this.#credit <= 0)) return;
-      // Before the delivery: the sink may grant credit while it takes the message, which calls this method again.
+      // Dequeue first: the sink may grant credit during delivery, which re-enters this method.
       this.#unsent.shift();
       if (isWanted) this.#deliver(next);
     }
@@ -278,7 +278,7 @@ export class ReplicaReads implements PartitionReads {
     this.parts.metrics.fetched(subscription.partition.topic, records, bytes);
     if (isLast) {
       subscription.state = 'waiting';
-      // To the end of the line: the others first. The disk reads on while this is sent.
+      // Requeue at the back for fairness. The next read starts while this message is being sent.
       if (subscription.isDue(() => this.#consider(subscription))) {
         subscription.state = 'ready';
         this.#ready.push(subscription);
@@ -316,13 +316,13 @@ export class ReplicaReads implements PartitionReads {
 }
 
 /**
- * Where the log diverges from what the client has read; undefined if it does not, or if that cannot be told. The
- * record before the position must be of the epoch that the client read it in: an epoch has one leader,
- * which wrote one log.
+ * Returns where the log diverges from what the client has read, or undefined if it does not or that is unknown. The
+ * logs match if the record before the position has the epoch in which the client read it, because each epoch has one
+ * leader and therefore one log.
  */
 function partingOf({ log, lastFetchedEpoch, partition, position }: Subscription): v1.DivergingLog | undefined {
   const { logStartOffset } = partition;
-  // What was deleted cannot be compared, and need not be.
+  // Deleted records cannot be compared, and do not need to be.
   if (log === undefined || lastFetchedEpoch < 0 || position <= logStartOffset) return undefined;
   const found = log.endOffsetForEpoch(lastFetchedEpoch);
   if (found === undefined) return { leaderEpoch: -1, endOffset: logStartOffset };
@@ -342,7 +342,10 @@ function diverged(
   );
 }
 
-/** Small batches together, large ones as they are; one without batches where only offsets are left to tell. */
+/**
+ * Splits a read into messages: small batches are combined and large ones sent alone. An empty read yields one message
+ * that carries only offsets.
+ */
 function* parcelsOf({ batches, nextOffset }: ReadResult): Generator<Parcel> {
   let small: Buffer[] = [];
   let bytes = 0;
@@ -359,7 +362,7 @@ function* parcelsOf({ batches, nextOffset }: ReadResult): Generator<Parcel> {
   yield { batches: small, bytes, nextOffset, isLast: true };
 }
 
-/** Without a copy where they lie one behind the other, as those that one read of a file has brought. */
+/** Concatenates batches. Avoids a copy if they are adjacent in memory, as they are after a single file read. */
 function joined(batches: readonly Buffer[]): Buffer {
   const [first] = batches;
   if (first === undefined) return NO_BATCHES;

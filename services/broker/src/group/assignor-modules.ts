@@ -1,10 +1,10 @@
 /**
- * The assignors that a broker offers: the built-in ones, and those that the operator has written. One of his own
- * is a JavaScript module, named by its path in group.consumer.assignors (as Kafka names a class), which exports
- * `assignor`: what group/core/assignor.ts describes.
+ * Loads the broker's partition assignors, both built-in and custom. A custom assignor is a JavaScript module, listed by
+ * path in group.consumer.assignors (where Kafka lists a class). It exports `assignor`, as described in
+ * group/core/assignor.ts.
  *
- * Owns: finding them, and a fallback: when an operator's assignor fails, `uniform` assigns the group's partitions, and
- * the log says why. Does not own: which of them a group uses (group/core/target-assignment.ts).
+ * Owns: loading, and the fallback: if a custom assignor fails, `uniform` is used and the error is logged. Does not own:
+ * choosing a group's assignor (group/core/target-assignment.ts).
  */
 import path from 'node:path';
 import type { Logger } from '@barnabas/common';
@@ -19,7 +19,7 @@ const BUILT_IN: ReadonlyMap<string, Assignor> = new Map([
   [rangeAssignor.name, rangeAssignor],
 ]);
 
-/** In the order given. Rejects with INVALID_CONFIG. */
+/** Loads the assignors in the given order. Rejects with INVALID_CONFIG. */
 export async function loadAssignors(
   names: readonly string[],
   logger: Logger,

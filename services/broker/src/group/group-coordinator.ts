@@ -1,6 +1,6 @@
 /**
- * The group coordinator of a broker: the shard of groups (group/core/group-shard.ts) on the partitions of
- * __consumer_offsets that it leads (coordinator/coordinator.ts).
+ * The broker's group coordinator. It runs a shard (group/core/group-shard.ts) for each partition of __consumer_offsets
+ * that the broker leads (coordinator/coordinator.ts).
  * Protocol: docs/protocols/groups.md, section 12.
  */
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
@@ -22,7 +22,7 @@ export interface GroupCoordinatorOptions extends CoordinatorOptions {
   readonly whenSure: WhenSure;
 }
 
-/** After this it is asked again, so that the transactional id does not expire. */
+/** After this time the producer is verified again, which keeps its transactional id from expiring. */
 const KEPT_FOR_MS = 3_600_000;
 
 export type RunningShard = AnyShard<GroupRunner>;
@@ -42,7 +42,7 @@ export class GroupCoordinator extends Coordinator<GroupRunner> {
     return this.options.settings;
   }
 
-  /** Whether the producer's transaction takes the group in without its coordinator being asked: it was lately. */
+  /** Whether the group was recently kept for the producer, so that it joins the transaction without verification. */
   isKept({ shard }: GroupRunner, groupId: string, of: OffsetTransaction): boolean {
     const sinceMs = this.options.clock.now() - KEPT_FOR_MS;
     return shard.isKept(groupId, of, sinceMs);

@@ -1,8 +1,8 @@
 /**
- * How far groups are behind, for metrics: this broker shows it for the groups that it coordinates, by topic.
+ * Consumer lag metrics, by group and topic, for the groups that this broker coordinates.
  *
- * Only leaders know the ends of logs, so a scrape shows what the one before it has asked for. Nothing is asked
- * between scrapes. Of many groups and topics those that are furthest behind are shown.
+ * Only leaders know log end offsets, so each scrape reports the values that the previous scrape requested. No requests
+ * are made between scrapes. If there are too many groups and topics, those with the largest lag are reported.
  */
 import type { Metrics, Sample } from '@barnabas/common';
 import { listEachOffset } from '@barnabas/client';
@@ -16,7 +16,7 @@ export interface GroupLagParts {
   readonly router: ClusterRouter;
 }
 
-/** Of one group in one topic. */
+/** The lag of one group in one topic. */
 interface Lag {
   readonly group: string;
   readonly topic: string;
@@ -33,13 +33,13 @@ interface Commit {
 }
 
 const MAX_LAGS = 1_000;
-/** Questions in one request to a leader. */
+/** Maximum number of offset lookups in one request to a leader. */
 const MAX_QUESTIONS = 5_000;
 const TIMEOUT_MS = 5_000;
 /** Retention and compaction may remove the record whose time was looked up. */
 const KEEP_TIMES_MS = 60_000;
 
-/** Times of records that groups have not consumed, by their places: looking one up reads from the disk of its leader. */
+/** Caches the timestamps of unconsumed records by position, because each lookup reads from the leader's disk. */
 type Times = Map<string, { readonly timestamp: number; readonly askedMs: number }>;
 
 export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
@@ -52,7 +52,7 @@ export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
     groupLags(parts, times)
       .then(
         (lags) => (known = lags),
-        // The coordinator is stopping, or no leader answers: what was known before says too little by now.
+        // The coordinator is stopping or no leader is responding. The previous values are too stale to report.
         () => (known = []),
       )
       .finally(() => (isAsking = false));
@@ -82,7 +82,7 @@ export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
   );
 }
 
-/** The furthest behind first. */
+/** Returns the lags, largest first. */
 export async function groupLags({ groups, router }: GroupLagParts, times: Times = new Map()): Promise<readonly Lag[]> {
   const commits = commitsOf(groups);
   const behind = await recordsBehind(router, commits);
@@ -107,16 +107,16 @@ export async function groupLags({ groups, router }: GroupLagParts, times: Times 
   return [...lags.values()].sort((one, other) => other.records - one.records).slice(0, MAX_LAGS);
 }
 
-/** Of a group in all of its topics. */
+/** A group's totals across all of its topics. */
 export interface GroupProgress {
   readonly group: string;
-  /** Records that it has not consumed. */
+  /** Number of unconsumed records. */
   lag: number;
   /** The sum of its committed offsets. */
   committed: number;
 }
 
-/** Without a look at times, which reads from disks. A group is left out while the leader of one of its partitions does not answer. */
+/** Omits timestamps, which need disk reads. A group is omitted while any of its partitions' leaders is unresponsive. */
 export async function groupProgress({ groups, router }: GroupLagParts): Promise<readonly GroupProgress[]> {
   const commits = commitsOf(groups);
   const behind = new Map((await recordsBehind(router, commits)).map(({ commit, records }) => [commit, records]));
@@ -131,7 +131,7 @@ export async function groupProgress({ groups, router }: GroupLagParts): Promise<
   return [...all.values()].filter(({ lag }) => !Number.isNaN(lag));
 }
 
-/** Without the commits of partitions whose leaders do not answer. */
+/** Omits partitions whose leaders do not respond. */
 async function recordsBehind(
   router: ClusterRouter,
   commits: readonly Commit[],
@@ -143,7 +143,7 @@ async function recordsBehind(
   return commits.flatMap((commit, index) => {
     const end = ends[index];
     if (end === undefined || end instanceof BarnabasError) return [];
-    // A log that has lost its end (an unclean election) may lie behind what was consumed.
+    // After an unclean election, a truncated log may end before the committed offset.
     return [{ commit, records: end.lag ?? Math.max(0, end.offset - commit.offset) }];
   });
 }
@@ -179,7 +179,7 @@ async function ask(
 
 const keyOf = ({ topicId, partition, offset }: Commit): string => `${topicId}/${partition}/${offset}`;
 
-/** Afterwards `times` has those of the next records of `commits` and no others. */
+/** Updates `times` to hold exactly the timestamps of the records at the committed offsets. */
 async function lookUp(router: ClusterRouter, commits: readonly Commit[], times: Times, now: number): Promise<void> {
   const wanted = new Map(commits.map((commit) => [keyOf(commit), commit]));
   for (const [key, { askedMs }] of times) if (!wanted.has(key) || now - askedMs > KEEP_TIMES_MS) times.delete(key);

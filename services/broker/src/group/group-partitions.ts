@@ -1,13 +1,13 @@
-/** Partitions as clients of groups name them, by topic name, id or both, and as the shard does, by id. */
+/** Converts between the client's partition references (by topic name, id or both) and the shard's (by id). */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { TopicPartitionId } from './core/index.js';
 
 /**
- * The partition by id. Throws INVALID_REQUEST (neither name nor id, or a partition that is no number of one)
- * and UNKNOWN_TOPIC_OR_PARTITION (a name that this broker does not know). An id is taken as it is: where both
- * are given it decides, so that a topic made again under the same name is not taken for the old one.
+ * Resolves a partition to its topic id. Throws INVALID_REQUEST (neither name nor id, or an invalid partition number) or
+ * UNKNOWN_TOPIC_OR_PARTITION (a name unknown to this broker). An id is not looked up, and takes precedence over the
+ * name, so that a recreated topic is not mistaken for the old one.
  */
 export function identified({ topic, topicId, partition }: v1.GroupPartition, image: MetadataImage): TopicPartitionId {
   if (!Number.isInteger(partition) || partition < 0) {
@@ -29,17 +29,17 @@ export function identified({ topic, topicId, partition }: v1.GroupPartition, ima
   );
 }
 
-/** A UUID, in either of its usual spellings. */
+/** The length of a UUID in the longer of its two usual formats. */
 const MAX_TOPIC_ID_LENGTH = 36;
 
-/** As it was asked for, with what was left out of name and id, where it is known. */
+/** Fills in the missing topic name or id, if it is known. */
 export function completed(asked: v1.GroupPartition, image: MetadataImage): v1.GroupPartition {
   const { topic, topicId, partition } = asked;
   if (topicId !== '') return topic === '' ? named(asked, image) : asked;
   return { topic, topicId: image.topics.named(topic)?.id ?? '', partition };
 }
 
-/** With name and id; the name is empty where the topic is gone. */
+/** Adds the topic name, which is empty if the topic has been deleted. */
 export function named({ topicId, partition }: TopicPartitionId, image: MetadataImage): v1.GroupPartition {
   return { topic: image.topics.withId(topicId)?.name ?? '', topicId, partition };
 }

@@ -1,4 +1,4 @@
-/** Records of __consumer_offsets as bytes. */
+/** The codec for __consumer_offsets records. */
 import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
 import type { RecordCodec } from '../coordinator/core/coordinator-shard.js';
 import { decodeDecisions } from '../coordinator/record-batches.js';
@@ -11,7 +11,7 @@ export const GROUP_RECORDS: RecordCodec<GroupRecord> = {
   decode: decodeGroupRecord,
 };
 
-/** The records of stored batches, in order. Throws CORRUPT_MESSAGE for what this version does not know. */
+/** Decodes the records of stored batches in order. Throws CORRUPT_MESSAGE for unrecognized records. */
 export function decodeBatches(batches: readonly Buffer[]): Generator<GroupRecord> {
   return decodeDecisions(batches, GROUP_RECORDS);
 }

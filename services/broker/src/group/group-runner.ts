@@ -1,8 +1,8 @@
 /**
- * Runs one shard of groups: its runtime (coordinator/coordinator-runtime.ts), and the requests that wait
- * for something to tell their members: heartbeats, and members who assign and wait for each other.
+ * Runs one group shard: its runtime (coordinator/coordinator-runtime.ts) and its long-polling requests. Those are
+ * heartbeats that wait for an update, and classic members that wait for each other.
  *
- * Owns: when members who wait are heard again. Does not own: what the shard decides, and when answers leave.
+ * Owns: when waiting requests are re-evaluated. Does not own: the shard's decisions, or when responses are sent.
  * Protocol: docs/protocols/groups.md, sections 1 and 12.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
@@ -44,13 +44,13 @@ export interface GroupRunnerOptions {
   readonly onFault: (fault: Error) => void;
 }
 
-/** How long a heartbeat may wait for something to tell its member, and what says that its caller is gone. */
+/** How long a heartbeat may wait for an update, and the signal that its caller has gone. */
 export interface Patience {
   readonly waitMs: number;
   readonly signal?: () => AbortSignal;
 }
 
-/** Of a member who waits for others; undefined: there is nothing to say yet. */
+/** A classic member's request that waits for other members. `ask` responds with undefined until there is a result. */
 interface Question extends OfMember {
   readonly ask: Decide<unknown>;
 }
@@ -59,16 +59,16 @@ interface Nudges {
   readonly nudges: readonly Nudge[];
 }
 
-/** Members that are told of something in one turn of the event loop. */
+/** Maximum number of waiting members that are re-evaluated in one event loop turn. */
 const TOLD_PER_TURN = 50;
-/** Ticks come at least so many times in a session timeout; two would do. */
+/** Minimum number of ticks per session timeout. Two would be enough. */
 const TICKS_PER_SESSION = 3;
 
 export class GroupRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Nudges>;
   readonly #held: HeldRequests<HeartbeatRequest, HeartbeatResponse>;
   readonly #questions: HeldRequests<Question, unknown>;
-  /** Members to be heard again: there may be news for them. */
+  /** Waiting members that may have an update and must be re-evaluated. */
   readonly #due: { readonly groupId: string; readonly memberId: string }[] = [];
   #telling = false;
   #tellLater: Timer | undefined;
@@ -101,12 +101,12 @@ export class GroupRunner implements Runner {
     return this.shard.size;
   }
 
-  /** Answers that wait for the high watermark. */
+  /** Number of responses waiting for the high watermark. */
   get waiting(): number {
     return this.#runtime.waiting;
   }
 
-  /** Heartbeats that wait for news. */
+  /** Number of heartbeats waiting for an update. */
   get held(): number {
     return this.#held.size;
   }
@@ -115,7 +115,7 @@ export class GroupRunner implements Runner {
     this.#runtime.start(removed);
   }
 
-  /** Rejects with what the shard refuses, and with what coordinator-runtime.ts says. */
+  /** Rejects with the shard's error, or with those described in coordinator-runtime.ts. */
   async request<R>(decide: Decide<R>): Promise<R> {
     const outcome = this.#runtime.decide(decide);
     this.#tell();
@@ -123,8 +123,8 @@ export class GroupRunner implements Runner {
   }
 
   /**
-   * Like `request`, but an answer that would tell the member nothing waits, for as long as the member is
-   * patient, until there is something to tell.
+   * Like `request`, but long-polls: a response with no changes is held until there is an update or the member's wait
+   * time expires.
    */
   async heartbeat(request: HeartbeatRequest, patience: Patience): Promise<HeartbeatResponse> {
     const { clock, metrics } = this.options;
@@ -134,8 +134,8 @@ export class GroupRunner implements Runner {
     const outcome = this.#beat(request);
     // A join, even a rejected one, may shorten the session of another member.
     if (request.memberEpoch === 0) this.#runtime.learn(() => undefined);
-    // Two requests of one member: the later one speaks for it, and is the answer to both. Asked again, the
-    // earlier one could be refused for an epoch that the later one has just left behind.
+    // If a member has two requests, the later one's outcome serves both. Re-evaluating the earlier one could reject it
+    // for an epoch that the later one has just superseded.
     if (earlier?.incarnation === incarnation) this.#settle(earlier, outcome);
     else if (earlier !== undefined && earlier.incarnation < incarnation) this.#settle(earlier, this.#beat(earlier));
     this.#tell();
@@ -154,23 +154,23 @@ export class GroupRunner implements Runner {
   }
 
   /**
-   * Asks for a member who assigns with others. Resolves with undefined where there was nothing to say as long as the
-   * member is patient. Of two questions of one member the later one is answered.
+   * Runs a classic member's request. Resolves with undefined if there is no result within the wait time. If a member
+   * has two waiting requests, the later one gets the result.
    */
   async question<R>(of: OfMember, ask: Decide<R | undefined>, { waitMs, signal }: Patience): Promise<R | undefined> {
     const { groupId, memberId } = of;
     const outcome = this.#runtime.decide(ask);
-    // Sessions, and who is waited for, stand in no record: the next tick may have to come earlier.
+    // Sessions and rebalance waits write no records, so rearm the timer here: the next tick may be due earlier.
     this.#runtime.learn(() => undefined);
-    // A heartbeat does not wait, and takes no place.
+    // A heartbeat does not wait, so it does not displace a waiting request.
     if (waitMs > 0) this.#questions.settle(groupId, memberId, { kind: 'failed', error: askedAgain() });
     const isToWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
-    // Before others are told: what they do may be the news.
+    // Register the wait before notifying others, because their actions may produce the result.
     const told = isToWait
       ? this.#questions.hold({ request: { groupId, memberId, ask }, outcome }, waitMs, signal?.())
       : Promise.resolve(outcome);
     this.#tell();
-    // It is the answer to `ask`.
+    // The cast is safe because the outcome came from `ask`.
     return (await this.#runtime.committed(await told)) as R | undefined;
   }
 
@@ -219,8 +219,8 @@ export class GroupRunner implements Runner {
   }
 
   /**
-   * Asks the shard again for members who wait, where there may be news for them. What they are told may be
-   * news for others in turn.
+   * Re-evaluates the waiting requests that may have an update. Their results may in turn produce updates for other
+   * members.
    */
   #tell(): void {
     if (this.#telling || this.#due.length === 0) return;
@@ -245,12 +245,12 @@ export class GroupRunner implements Runner {
   }
 }
 
-/** For good: were it tried again, it would take the place of the later one in turn. */
+/** This error is not retriable, because a retry would in turn displace the later request. */
 function askedAgain(): BarnabasError {
   return new BarnabasError('REBALANCE_IN_PROGRESS', 'the member has asked again since, over another connection');
 }
 
-/** Whether the member would learn something. One that joins or leaves always does. */
+/** Whether the response has an update for the member. It always does for a join or a leave. */
 function hasNews(request: HeartbeatRequest, { memberEpoch, assignment }: HeartbeatResponse): boolean {
   return request.memberEpoch <= 0 || memberEpoch !== request.memberEpoch || assignment !== undefined;
 }

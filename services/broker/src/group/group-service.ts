@@ -1,4 +1,4 @@
-/** barnabas.v1.GroupService of a broker: one handler file for each call, put together here. */
+/** Assembles the broker's barnabas.v1.GroupService from the individual handlers. */
 import type { InvariantError } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -17,12 +17,12 @@ import { classicHeartbeat, joinGroup, leaveGroup, syncGroup } from './handlers/c
 import { listGroups } from './handlers/list-groups.js';
 import { describeStreamsGroups, streamsGroupHeartbeat } from './handlers/streams-groups.js';
 
-/** The streams of members; see docs/protocols/groups.md, section 8. */
+/** Handles members' Subscribe streams. See docs/protocols/groups.md, section 8. */
 export type SubscribeHandler = Handlers<typeof ServedGroupService>['subscribe'];
 
 /**
- * `coordinator` gives undefined before the broker has registered and been unfenced, and once it stops.
- * Members' streams need no coordinator here: `subscribe` finds theirs.
+ * `coordinator` returns undefined until the broker is registered and unfenced, and again once it stops. Subscribe
+ * streams do not need it, because `subscribe` locates each group's coordinator itself.
  */
 export function groupService(
   coordinator: () => GroupCoordinator | undefined,

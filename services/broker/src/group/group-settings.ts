@@ -1,4 +1,4 @@
-/** What the operator has set, as the shard of groups takes it. */
+/** Converts the broker's configuration into the group shard's settings. */
 import { groupPace } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { BrokerConfig } from '../config.js';
@@ -13,14 +13,14 @@ type StreamsKey =
   | 'streams.initial.rebalance.delay.ms'
   | 'streams.num.standby.replicas';
 
-/** What is set for one streams group counts first. */
+/** Per-group settings override the broker's. */
 function streamsSettings(config: BrokerConfig, { configs }: MetadataImage, groupId: string): StreamsSettings {
   const set = configs.of({ type: 'group', name: groupId });
   const valueOf = (key: StreamsKey): number => Number(set.get(key) ?? config[`group.${key}`]);
   const sessionTimeoutMs = valueOf('streams.session.timeout.ms');
   return {
     sessionTimeoutMs,
-    // Members must be heard in time, also where the session alone was set.
+    // Heartbeats must arrive in time even if only the session timeout was overridden.
     heartbeatIntervalMs: Math.min(valueOf('streams.heartbeat.interval.ms'), Math.floor(sessionTimeoutMs / 3)),
     maxSize: config['group.streams.max.size'],
     initialRebalanceDelayMs: valueOf('streams.initial.rebalance.delay.ms'),
@@ -30,7 +30,7 @@ function streamsSettings(config: BrokerConfig, { configs }: MetadataImage, group
   };
 }
 
-/** `assignors`: those that group.consumer.assignors names. */
+/** `assignors` are those listed in group.consumer.assignors. */
 export function groupSettingsOf(
   config: BrokerConfig,
   assignors: readonly Assignor[],

@@ -1,14 +1,15 @@
 /**
- * Requests that wait for something to tell their members (max_wait_ms). A member has one of a kind at most.
+ * Holds long-polling requests (max_wait_ms) until there is an update for their member. A member has at most one request
+ * of each kind.
  *
- * Owns: who waits, and for how long. Does not own: what there is to tell, and when (group-runner.ts).
- * A waiting request costs an entry and a timer; nothing looks through them.
+ * Owns: the waiting requests and their timeouts. Does not own: producing updates (group-runner.ts). A waiting request
+ * costs one map entry and one timer, and the requests are never scanned.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import { callerGone } from '../coordinator/outcome.js';
 import type { Outcome } from '../coordinator/outcome.js';
 
-/** Who waits. */
+/** Identifies the waiting member. */
 export interface OfMember {
   readonly groupId: string;
   readonly memberId: string;
@@ -16,7 +17,7 @@ export interface OfMember {
 
 export interface HeldRequest<Q extends OfMember, R> {
   readonly request: Q;
-  /** What there is to say when the time is over. */
+  /** The outcome to return if the wait times out. */
   readonly outcome: Outcome<R>;
 }
 
@@ -41,7 +42,7 @@ export class HeldRequests<Q extends OfMember, R> {
     return this.#entries.get(groupId)?.get(memberId);
   }
 
-  /** Resolves with the outcome at hand when the time is over, as failed when its caller is gone, or as `settle` says. */
+  /** Resolves with the outcome passed to `settle`, the held outcome on timeout, or a failure if the caller has gone. */
   hold(held: HeldRequest<Q, R>, waitMs: number, signal: AbortSignal | undefined): Promise<Outcome<R>> {
     if (signal?.aborted === true) return Promise.resolve({ kind: 'failed', error: callerGone() });
     const { groupId, memberId } = held.request;

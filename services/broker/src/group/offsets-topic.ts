@@ -1,4 +1,4 @@
-/** __consumer_offsets, as the configuration says that it is made. */
+/** Defines __consumer_offsets from the broker's configuration. */
 import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
 import type { BrokerConfig } from '../config.js';
 import { InternalTopic } from '../coordinator/internal-topic.js';

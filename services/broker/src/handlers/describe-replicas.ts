@@ -1,9 +1,9 @@
 /**
- * A broker's own part of AdminService/DescribeReplicas: how far the replicas are of the partitions that
- * it leads, as they have told it. Whom to ask is the business of @barnabas/handlers.
+ * The local part of AdminService/DescribeReplicas: the progress that replicas have reported for the partitions that
+ * this broker leads. @barnabas/handlers routes the request to the leaders.
  *
- * Errors, each for its partition: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER,
- * LEADER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR (the leader's own log is offline). A full disk is told beside the offsets.
+ * Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR
+ * (the leader's log is offline). A full disk is reported alongside the offsets.
  */
 import type { Clock } from '@barnabas/common';
 import type { LocalReplicas } from '@barnabas/handlers';
@@ -17,7 +17,7 @@ export interface DescribeReplicasAccess {
   /** Undefined before the logs are open. */
   readonly driver: () => ReplicaDriver | undefined;
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** How a mirror follows its source; undefined for other partitions. */
+  /** Returns a mirror's progress against its source, or undefined for other partitions. */
   readonly mirror?: (partition: ReplicaPartition) => v1.MirrorProgress | undefined;
 }
 
@@ -65,7 +65,7 @@ function described(partition: ReplicaPartition, now: number): v1.DescribeReplica
     leader,
     leaderEpoch,
     error: undefined,
-    // A log is opened at its first use; until then its offsets are only on the disk.
+    // Logs are opened on first use. Until then their offsets are only on disk.
     ...(isOpen ? { logStartOffset, highWatermark, logEndOffset } : UNKNOWN_OFFSETS),
     replicas: partition.replicas.map(state),
   };

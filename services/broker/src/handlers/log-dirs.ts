@@ -1,4 +1,4 @@
-/** A broker's own part of AdminService/DescribeLogDirs and AlterReplicaLogDirs. Whom to ask is the business of @barnabas/handlers. */
+/** The local part of AdminService/DescribeLogDirs and AlterReplicaLogDirs. @barnabas/handlers routes the requests. */
 import type { LogManager } from '@barnabas/log';
 import type { MetadataSource } from '@barnabas/metadata';
 import type { LocalLogDirs } from '@barnabas/handlers';
@@ -11,7 +11,7 @@ export interface LogDirsAccess {
   readonly logs: () => LogManager | undefined;
   readonly stalls: () => readonly Stall[];
   readonly source: MetadataSource;
-  /** Whether a directory gets no new logs. */
+  /** Whether a directory is cordoned, that is, excluded from receiving new logs. */
   readonly isCordoned: (directory: string) => boolean;
 }
 
@@ -32,7 +32,7 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
         isCordoned: isCordoned(directory),
         replicas: held
           .map(({ topic, topicId, partition, sizeInBytes: sizeBytes, isArriving: isFuture }) => {
-            // The directory of a log may have only the beginning of a long name.
+            // A long topic name may be truncated in the log's directory name.
             const name = source.image.topics.withId(topicId)?.name ?? topic;
             return { topic: name, partition, sizeBytes, isFuture };
           })

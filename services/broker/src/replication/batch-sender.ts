@@ -1,15 +1,15 @@
 /**
- * Reads batches for one follower and sends them: whose turn it is, and how much may be sent.
+ * Reads batches and sends them to one follower, with scheduling and flow control.
  *
  * Invariants:
- *   BSE1  batches of a handle go out in order, each once, each beginning where the last ended; nothing
- *         follows its `ended`
- *   BSE2  batches go out only while the credit that they use is above 0, which one message may overdraw;
- *         those of partitions in sync also beyond it, by `overdraftBytes`
- *   BSE3  at most MAX_READS messages are read ahead of a follower that does not read or grants no credit
- * Fairness: there is a line for partitions in sync, which producers wait for, and one for those that catch
- * up, whose disks may keep the whole credit for seconds. Both take turns, as handles in a line do, one message each.
- * Protocol: docs/protocols/replication.md, section 3; of throttles, section 10.
+ *   BSE1  a handle's batches are sent once each, in order and without gaps; nothing follows its `ended`
+ *   BSE2  batches are sent only while their credit is positive, and one message may overdraw it;
+ *         in-sync partitions may exceed the credit by `overdraftBytes`
+ *   BSE3  read-ahead is limited to MAX_READS messages for a follower that stops reading or granting credit
+ * Fairness: in-sync partitions, which producers wait for, are queued separately from partitions that are catching up,
+ * whose disk writes can hold all the credit for seconds. The two queues alternate, and each serves its handles
+ * round-robin, one message at a time.
+ * Protocol: docs/protocols/replication.md, section 3; section 10 for throttles.
  */
 import type { ReadResult } from '@barnabas/log';
 import { Fifo } from '../core/fifo.js';
@@ -22,8 +22,8 @@ import type { Served } from './served.js';
 import type { LeaderThrottle, Throttled } from './throttle.js';
 
 /**
- * Reads on their way for one stream: enough to keep a disk busy while messages go out, and to put the
- * batches of many partitions into one message. Large ones are bounded by the credit that a read reserves.
+ * Maximum reads in flight per stream: enough to keep a disk busy while messages are being sent, and to combine many
+ * partitions' batches in one message. Large reads are bounded by the credit that each one reserves.
  */
 const MAX_READS = 32;
 
@@ -32,11 +32,11 @@ export interface BatchSenderOptions {
   readonly throttle: LeaderThrottle;
   /** replica.fetch.max.bytes. */
   readonly maxMessageBytes: number;
-  /** What a follower grants at first: room for partitions in sync while others keep all of that. */
+  /** Equal to a follower's initial grant. Lets in-sync partitions proceed while others hold all the credit. */
   readonly overdraftBytes: number;
 }
 
-/** What a follower has said it has room for; reads on their way have taken their part. */
+/** The bytes that a follower has granted, and the part reserved by reads in flight. */
 class Credit {
   #granted = 0;
   #reserved = 0;
@@ -74,9 +74,9 @@ export class BatchSender implements Throttled {
   readonly #inSync = new Fifo<Served>();
   readonly #behind = new Fifo<Served>();
   #isTurnOfBehind = false;
-  /** Read, and waiting for credit or for the stream. */
+  /** Data that has been read and is waiting for credit or for the stream. */
   readonly #unsent = new Fifo<Unsent>();
-  /** Out of the line until the leader's throttle, or the throttled credit, lets them in again. */
+  /** Handles removed from the queues until the leader's throttle or the throttled credit readmits them. */
   readonly #heldBack = new Set<Served>();
   readonly #credit = new Credit();
   readonly #throttledCredit = new Credit();
@@ -88,7 +88,7 @@ export class BatchSender implements Throttled {
     private readonly outlet: Outlet,
   ) {}
 
-  /** Puts the handle in line if it has something to send and is not in line already. */
+  /** Queues the handle if it has data to send and is not already queued. */
   consider(served: Served): void {
     if (served.state !== 'waiting' || served.position >= served.partition.logEndOffset) return;
     this.#queue(served);
@@ -106,17 +106,17 @@ export class BatchSender implements Throttled {
     this.#letIn();
   }
 
-  /** The leader's throttle has room again. */
+  /** Called when the leader's throttle has quota again. */
   throttleOpened(): void {
     this.#letIn();
   }
 
-  /** The stream takes messages again. */
+  /** Called when the stream accepts messages again. */
   drained(): void {
     this.#pump();
   }
 
-  /** The handle has ended: what was read of it is dropped. */
+  /** The handle has ended. Data already read for it is dropped. */
   forget(served: Served): void {
     this.#heldBack.delete(served);
   }
@@ -129,7 +129,7 @@ export class BatchSender implements Throttled {
     this.options.throttle.forget(this);
   }
 
-  /** Sends what was read and starts reads, as far as credit, stream and turns allow. */
+  /** Sends buffered data and starts new reads, as far as credit, the stream and scheduling allow. */
   #pump(): void {
     this.#flush();
     while (!this.outlet.isBlocked && this.#reads + this.#unsent.length < MAX_READS) {
@@ -144,7 +144,7 @@ export class BatchSender implements Throttled {
     (isInSync ? this.#inSync : this.#behind).push(served);
   }
 
-  /** False if the first of the line must wait, or there is none. */
+  /** Returns false if the queue is empty or its first handle must wait. */
   #serve(line: Fifo<Served>): boolean {
     const served = line.peek();
     if (served === undefined) return false;
@@ -158,7 +158,7 @@ export class BatchSender implements Throttled {
     return true;
   }
 
-  /** Takes a handle that is throttled out of the line, so that the others go on. */
+  /** Sets a throttled handle aside, so that it does not block the others. */
   #isHeldBack(served: Served): boolean {
     const { throttle } = this.options;
     const mustWait =
@@ -183,7 +183,7 @@ export class BatchSender implements Throttled {
     served.state = 'reading';
     this.#reads += 1;
     credit.reserve(maxBytes);
-    // A follower that has begun at a batch that reaches below the log start is sent that batch first.
+    // If the follower started at a batch that straddles the log start, that batch is sent first.
     const offset = Math.max(position, log.logStartOffset);
     log.read({ offset, maxBytes, maxOffset, minOneBatch: true }).then(
       (result) => this.#hasRead(served, credit, () => this.#take(served, credit, result)),
@@ -199,17 +199,17 @@ export class BatchSender implements Throttled {
     this.#pump();
   }
 
-  /** True if it is to be sent. */
+  /** Returns true if the result was queued for sending. */
   #take(served: Served, credit: Credit, result: ReadResult): boolean {
     const [stored, ...others] = result.batches;
     if (stored === undefined) {
-      // What there was to read has gone with the start of the log: what moves it says more.
+      // The log start has moved past the requested data. That move triggers its own notification.
       served.state = 'waiting';
       return false;
     }
     const first = goingOnAt(served.position, stored);
     if (first === undefined) {
-      // Retention was quicker than the follower.
+      // Retention deleted the records before the follower fetched them.
       served.ended(refusals.replicaNotReady(served.partition, 'its log begins elsewhere now'));
       return false;
     }
@@ -242,7 +242,7 @@ export class BatchSender implements Throttled {
     const { handle } = served;
     const batches = joined(result.batches);
     this.outlet.send(response({ $case: 'batches', batches: { handle, batches, mark: markToProto(0, served.mark) } }));
-    // To the end of the line: the others first.
+    // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
   }
 }

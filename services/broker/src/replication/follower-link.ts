@@ -1,12 +1,12 @@
 /**
- * What a broker says to one leader broker, and hears from it, of all partitions that it follows there:
- * questions, acknowledgements, and credit for what is sent. Its stream is leader-connection.ts.
+ * The follower's side of the replication protocol with one leader broker, for all partitions that it follows there:
+ * Follow requests, acknowledgements and flow-control credit. The stream itself is in leader-connection.ts.
  *
- * Decides nothing about replicas: what a leader says goes to the driver.
+ * Messages from the leader are passed to the driver. No replica decisions are made here.
  *
  * Invariants:
- *   of one partition only the latest question is open; what comes for an earlier one is dropped
- *   of what is asked on a stream that ends the driver hears that it is unlinked
+ *   only a partition's latest Follow request is active; messages for earlier ones are dropped
+ *   when a stream ends, the driver gets `unlinked` for every request made on it
  * Protocol: docs/protocols/replication.md, section 3.
  */
 import { BarnabasError } from '@barnabas/protocol';
@@ -19,7 +19,7 @@ import type { ConnectionUser, LeaderConnectionOptions } from './leader-connectio
 import { positionFromProto, request } from './messages.js';
 import type { ThrottledCredit } from './throttled-credit.js';
 
-/** What links share. */
+/** Options shared by all links. */
 export interface FollowerLinkOptions extends LeaderConnectionOptions {
   readonly driver: ReplicaDriver;
   /** replica.fetch.response.max.bytes. */
@@ -29,10 +29,10 @@ export interface FollowerLinkOptions extends LeaderConnectionOptions {
   readonly newThrottledCredit: (grant: (bytes: number) => void) => ThrottledCredit;
 }
 
-/** Room is granted again in parts of the window, not for each batch. */
+/** Credit is returned in fractions of the window instead of after every batch. */
 const GRANT_PARTS = 8;
 
-/** A partition that has asked on this stream. */
+/** A partition that has sent a Follow request on this stream. */
 interface Asked {
   readonly partition: ReplicaPartition;
   throttled: boolean;
@@ -45,7 +45,7 @@ export class FollowerLink implements ConnectionUser {
   readonly #handles = new Map<ReplicaPartition, number>();
   /** To be acknowledged with the next message. */
   readonly #unacknowledged = new Map<number, ReplicaPartition>();
-  /** Those of them that have no room. */
+  /** The unacknowledged handles whose disk is full. */
   readonly #full = new Set<number>();
   readonly #throttled: ThrottledCredit;
   #released = 0;
@@ -64,7 +64,7 @@ export class FollowerLink implements ConnectionUser {
     return this.#partitions.size;
   }
 
-  /** The partition wants to ask as soon as it may. */
+  /** Adds a partition. The driver gets `linked` as soon as the stream is ready. */
   attach(partition: ReplicaPartition): void {
     this.#partitions.add(partition);
     if (this.#connection.isReady) this.options.driver.linked(partition);
@@ -93,7 +93,7 @@ export class FollowerLink implements ConnectionUser {
     this.#connection.write(request({ $case: 'follow', follow }));
   }
 
-  /** The message says how far the partition is when it leaves, for all that happens in this turn of the event loop. */
+  /** Acknowledgements from one event loop turn share a message, which carries the offsets as of sending. */
   acknowledge(partition: ReplicaPartition, handle: number, isFull = false): void {
     if (!this.#asked.has(handle)) return;
     if (isFull) this.#full.add(handle);
@@ -101,7 +101,7 @@ export class FollowerLink implements ConnectionUser {
     this.#flushSoon();
   }
 
-  /** ISR or rules have changed: what was throttled may not be any more. */
+  /** Re-evaluates which partitions are throttled, after a change to an ISR or to the throttle configuration. */
   reconsiderThrottles(): void {
     for (const [handle, asked] of this.#asked) {
       const throttled = this.options.isThrottled(asked.partition);
@@ -121,7 +121,7 @@ export class FollowerLink implements ConnectionUser {
     this.#connection.stop();
   }
 
-  // --- what the connection says ---
+  // --- connection callbacks ---
 
   onReady(): void {
     const { driver, windowBytes } = this.options;

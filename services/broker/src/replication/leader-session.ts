@@ -1,10 +1,10 @@
 /**
- * One follower broker's stream, as the leader serves it: which partitions it follows, and where their
- * logs part. Decides nothing about replicas: what a follower says goes to the driver.
+ * The leader's side of one follower broker's stream: the partitions that it follows, and where their logs diverge.
+ * Messages from the follower are passed to the driver. No replica decisions are made here.
  *
- *   served        one partition of the stream
- *   batch-sender  whose turn it is, and how much may be sent (BSE1 to BSE3)
- *   mark-sender   how far the leader is
+ *   served        one partition on the stream
+ *   batch-sender  scheduling and flow control (BSE1 to BSE3)
+ *   mark-sender   updates of the leader's offsets
  * Protocol: docs/protocols/replication.md, section 3.
  */
 import { InvariantError } from '@barnabas/common';
@@ -23,10 +23,10 @@ import { canSkipRemotePart, mayMissTombstones, restartPosition } from './restart
 import { Served } from './served.js';
 import type { ServedEvents } from './served.js';
 
-/** Far more than two brokers have in common; each costs memory, so there is an end. */
+/** Bounds memory use, and is far above the number of partitions that two brokers share. */
 const MAX_HANDLES = 100_000;
 
-/** What sessions share. */
+/** Options shared by all sessions. */
 export interface LeaderSessionOptions extends BatchSenderOptions {
   readonly driver: ReplicaDriver;
   readonly onFault: (fault: InvariantError) => void;
@@ -53,9 +53,9 @@ export class LeaderSession implements ServedEvents {
     this.#marks = new MarkSender(this.#outlet);
   }
 
-  // --- what the follower says ---
+  // --- messages from the follower ---
 
-  /** Throws INVALID_REQUEST for what no sound follower does; everything else ends the handle. */
+  /** Throws INVALID_REQUEST on a protocol violation. Any other error ends only the handle. */
   follow(request: internal.Follow): void {
     const { handle, topicId, partition: number } = request;
     if (this.#handles.has(handle)) throw invalid(`handle ${handle} is in use on this stream`);
@@ -96,7 +96,7 @@ export class LeaderSession implements ServedEvents {
     const { brokerId } = this.follower;
     for (const { handle, stableEndOffset, logStartOffset, full: isFull } of partitions) {
       const served = this.#handles.get(handle);
-      // What was on its way when the handle ended says nothing any more.
+      // Ignore acknowledgements that were in flight when the handle ended.
       if (served === undefined || served.state === 'opening') continue;
       const { partition } = served;
       if (stableEndOffset > partition.logEndOffset || stableEndOffset < logStartOffset) {
@@ -115,7 +115,7 @@ export class LeaderSession implements ServedEvents {
     if (served !== undefined) this.#batches.throttle(served, throttled);
   }
 
-  /** The stream takes messages again. */
+  /** Called when the stream accepts messages again. */
   drained(): void {
     this.#outlet.drained();
     this.#marks.drained();
@@ -128,7 +128,7 @@ export class LeaderSession implements ServedEvents {
     this.#batches.close();
   }
 
-  // --- what the core says ---
+  // --- callbacks from the core ---
 
   positioned(served: Served, position: FollowPosition): void {
     const { log, follow } = served;
@@ -156,7 +156,7 @@ export class LeaderSession implements ServedEvents {
     this.#marks.moved(served);
   }
 
-  /** What its log says. */
+  /** Handles an error from the partition's log. */
   failed(served: Served, caught: unknown): void {
     if (caught instanceof InvariantError) this.options.onFault(caught);
     this.ended(served, toBarnabasError(caught));

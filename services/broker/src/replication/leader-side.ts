@@ -1,12 +1,12 @@
 /**
- * barnabas.internal.v1.ReplicationService as leaders serve it: takes streams in, keeps one for each
- * follower broker, and gives up those that have gone silent. What is said on a stream is leader-session.ts.
+ * The server side of barnabas.internal.v1.ReplicationService. It accepts streams, keeps one per follower broker, and
+ * closes those that time out. The messages on a stream are handled by leader-session.ts.
  *
- * Errors of a stream: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST, STALE_BROKER_EPOCH,
- * BROKER_NOT_AVAILABLE, NETWORK_EXCEPTION (nothing heard for replica.socket.timeout.ms).
+ * Stream errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST, STALE_BROKER_EPOCH, BROKER_NOT_AVAILABLE, NETWORK_EXCEPTION
+ * (nothing received for replica.socket.timeout.ms).
  *
- * Invariant: of one follower broker only the latest stream counts, by broker epoch and session; two
- * lives of its logs never speak at once (docs/protocols/replication.md, races 11 and 12).
+ * Invariant: only a follower broker's latest stream, by broker epoch and session, is active, so two incarnations of its
+ * logs never report at the same time (docs/protocols/replication.md, races 11 and 12).
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -19,9 +19,9 @@ import type { FollowerStream } from './messages.js';
 export interface LeaderSideOptions extends LeaderSessionOptions {
   readonly nodeId: number;
   readonly clusterId: string;
-  /** Of this broker's registration; undefined while there is none. */
+  /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
-  /** What the metadata log has as a broker's epoch. */
+  /** Returns a broker's epoch according to the metadata log. */
   readonly knownEpoch: (brokerId: number) => number | undefined;
   /** replica.socket.timeout.ms. */
   readonly timeoutMs: number;
@@ -58,7 +58,7 @@ export class LeaderSide {
     this.options.throttle.stop();
   }
 
-  /** Throws why this follower may not have a stream; otherwise its earlier one is over. */
+  /** Validates the hello and throws if it is rejected. Otherwise ends the follower's previous stream. */
   #accept(hello: internal.FollowerHello, end: (error: BarnabasError) => void): void {
     const { followerId, followerEpoch, session } = hello;
     const { nodeId, clusterId, knownEpoch } = this.options;
@@ -75,7 +75,7 @@ export class LeaderSide {
     const before = this.#byFollower.get(followerId);
     if (followerEpoch < Math.max(known, before?.followerEpoch ?? -1)) throw stale(hello);
     if (before !== undefined && before.followerEpoch === followerEpoch && session <= before.session) throw stale(hello);
-    // Not forgotten when the stream ends: an earlier one may still come.
+    // The entry outlives the stream, because an older stream may still arrive.
     this.#byFollower.set(followerId, { followerEpoch, session, end });
     before?.end(new BarnabasError('NETWORK_EXCEPTION', 'the follower has opened another stream'));
   }
@@ -155,7 +155,7 @@ class ServedStream {
     this.#write(response({ $case: 'hello', hello: { leaderId, leaderBrokerEpoch } }));
   }
 
-  /** A follower that does not read is not read from either. */
+  /** Applies backpressure: stops reading from a follower that is not reading. */
   #write(message: internal.LeaderPart): boolean {
     const goOn = this.stream.write(message);
     if (!goOn) this.stream.pause();

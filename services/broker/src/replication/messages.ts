@@ -1,4 +1,4 @@
-/** Makes messages of the replication stream from what the core says, and back. */
+/** Converts between the core's types and replication stream messages. */
 import type { Timers } from '@barnabas/common';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -6,9 +6,9 @@ import type { MessageStream } from '@barnabas/rpc';
 import type { FollowPosition, LeaderMark } from '../core/index.js';
 import { GatheredStream } from './gathered-stream.js';
 
-/** As a follower holds it. */
+/** The follower's end of a stream. */
 export type LeaderStream = MessageStream<internal.LeaderPart, internal.FollowerPart>;
-/** As a leader holds it. */
+/** The leader's end of a stream. */
 export type FollowerStream = MessageStream<internal.FollowerPart, internal.LeaderPart>;
 
 type RequestPart = NonNullable<internal.FollowerPart['part']>;
@@ -17,7 +17,7 @@ type ResponsePart = NonNullable<internal.LeaderPart['part']>;
 export const request = (part: RequestPart): internal.FollowerPart => ({ part });
 export const response = (part: ResponsePart): internal.LeaderPart => ({ part });
 
-/** A stream as the follower's side of the wire gives it. */
+/** Wraps the follower's end of a gRPC stream, so that parts are coalesced. */
 export function gatheredLeaderStream(
   stream: MessageStream<internal.ReplicateResponse, internal.ReplicateRequest>,
   timers: Timers,
@@ -25,7 +25,7 @@ export function gatheredLeaderStream(
   return new GatheredStream(stream, timers, () => SMALL);
 }
 
-/** A stream as the leader's side of the wire gives it. */
+/** Wraps the leader's end of a gRPC stream, so that parts are coalesced. */
 export function gatheredFollowerStream(
   stream: MessageStream<internal.ReplicateRequest, internal.ReplicateResponse>,
   timers: Timers,
@@ -35,7 +35,7 @@ export function gatheredFollowerStream(
   );
 }
 
-/** Bytes of a part without batches, about. */
+/** Approximate size in bytes of a part without batches. */
 const SMALL = 64;
 
 export function markToProto(handle: number, mark: LeaderMark): internal.LeaderMark {
@@ -47,7 +47,7 @@ export function positionToProto(handle: number, position: FollowPosition, mark: 
   return { handle, answer: answerToProto(position), mark: markToProto(0, mark) };
 }
 
-/** Throws INVALID_REQUEST where the leader has said nothing that this version knows. */
+/** Throws INVALID_REQUEST if this version does not recognize the leader's response. */
 export function positionFromProto({ answer }: internal.FollowPosition): FollowPosition {
   switch (answer?.$case) {
     case 'agreed':

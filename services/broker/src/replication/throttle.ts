@@ -1,17 +1,17 @@
 /**
- * Kafka's replication quotas (KIP-73): how many bytes a second may go to, or come from, replicas that
- * are catching up, for the partitions that their topics name. A rate in a token bucket of one second;
- * what is taken may overdraw it by one message.
+ * Kafka's replication quotas (KIP-73). They limit the bytes per second sent to or received by replicas that are
+ * catching up, for the replicas listed in the topic's configuration. The rate is enforced by a token bucket that holds
+ * one second's worth and may be overdrawn by one message.
  *
  * Protocol: docs/protocols/replication.md, section 10.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 
-/** What is throttled, and how much. */
+/** The throttled replicas and their rate. */
 export interface ThrottleRules {
-  /** Bytes a second; Infinity: not at all. */
+  /** In bytes per second, or Infinity if unlimited. */
   rate(): number;
-  /** Whether the topic names this partition's replica on that broker. */
+  /** Whether the topic's throttled replicas include this partition's replica on the given broker. */
   names(topic: string, partition: number, brokerId: number): boolean;
 }
 
@@ -27,7 +27,7 @@ export class TokenBucket {
     this.#filledAt = clock.monotonic();
   }
 
-  /** What may be taken now; 0 or less: wait. */
+  /** The tokens available now. The caller must wait if this is 0 or less. */
   get tokens(): number {
     this.#fill();
     return this.#tokens;
@@ -38,7 +38,7 @@ export class TokenBucket {
     this.#tokens -= bytes;
   }
 
-  /** Milliseconds until something may be taken again. */
+  /** Milliseconds until tokens are available again. */
   get waitMs(): number {
     const rate = this.rate();
     if (this.tokens > 0 || rate === Infinity) return 0;
@@ -54,19 +54,19 @@ export class TokenBucket {
   }
 }
 
-/** A partition as the throttle needs to know it. */
+/** The partition state that the throttle needs. */
 export interface ThrottledPartition {
   readonly topic: string;
   readonly partition: number;
   readonly isr: readonly number[];
 }
 
-/** Told when there is room again. */
+/** Notified when quota is available again. */
 export interface Throttled {
   throttleOpened(): void;
 }
 
-/** What a leader sends, over all its followers. */
+/** Throttles a leader's outgoing replication, across all of its followers. */
 export class LeaderThrottle {
   readonly #bucket: TokenBucket;
   readonly #waiting = new Set<Throttled>();
@@ -80,7 +80,7 @@ export class LeaderThrottle {
     this.#bucket = new TokenBucket(() => rules.rate(), clock);
   }
 
-  /** Whether this partition may be sent to that follower now; else `waiting` is called once it may. */
+  /** Whether this partition may be sent to the follower now. If not, `waiting` is notified once it may. */
   admits(partition: ThrottledPartition, followerId: number, waiting: Throttled): boolean {
     if (!this.#concerns(partition, followerId) || this.#bucket.tokens > 0) return true;
     this.#waiting.add(waiting);
@@ -106,7 +106,7 @@ export class LeaderThrottle {
     this.#waiting.clear();
   }
 
-  /** A replica in sync is never throttled: it would fall out. */
+  /** An in-sync replica is never throttled, because it would drop out of the ISR. */
   #concerns({ topic, partition, isr }: ThrottledPartition, followerId: number): boolean {
     if (this.rules.rate() === Infinity || isr.includes(followerId)) return false;
     return this.rules.names(topic, partition, followerId);

@@ -1,9 +1,10 @@
 /**
- * Room on the disks of the log directories. Records are refused before a disk is full: a deletion takes room too,
- * before it frees any. What coordinators write goes on in half of the room that is held back, so that groups commit and
- * transactions end. The controller is told which replicas are full: others lead in their place.
+ * Tracks free space on the disks of the log directories. Writes are rejected before a disk is completely full, because
+ * a deletion needs space before it frees any. Coordinators may use half of the reserve, so that groups can still commit
+ * offsets and transactions can complete. Full replicas are reported to the controller, which moves leadership away from
+ * them.
  *
- * Owns: when a directory counts as full. Does not know how logs are stored, or who appends.
+ * Owns: the decision that a directory is full. Independent of the log format and of the writer.
  */
 import type { Clock, Logger } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
@@ -15,7 +16,7 @@ import type { ReplicaPartition } from './replica-partition.js';
 
 export interface DiskRoomOptions {
   readonly nodeId: number;
-  /** barnabas.log.min.free.bytes; -1: by the size of the disk. */
+  /** barnabas.log.min.free.bytes; -1 derives the reserve from the disk size. */
   readonly minFreeBytes: number;
   /** Undefined before the logs are open. */
   readonly logs: () => Pick<LogManager, 'directoryOf' | 'diskNow' | 'logs'> | undefined;
@@ -25,9 +26,9 @@ export interface DiskRoomOptions {
 
 interface Room {
   lookedAt: number;
-  /** Of what is held back. */
+  /** Size of the reserve. */
   reserveBytes: number;
-  /** For records, beside what is held back. */
+  /** Space available for records, excluding the reserve. */
   leftBytes: number;
   isFull: boolean;
 }
@@ -35,20 +36,24 @@ interface Room {
 type At = Pick<ReplicaPartition, 'topic' | 'topicId' | 'partition'>;
 
 const MIB = 1024 * 1024;
-/** A disk is looked at again after this long, or once what was left of it is used up. */
+/** Free space is checked again after this interval, or as soon as the last known amount is used up. */
 const LOOK_MS = 1_000;
 const LOOK_AGAIN_MS = 100;
-/** Of the reserve: a full disk takes records again once it has this much more. Otherwise it would be full again at once. */
+/**
+ * A full disk accepts writes again once its free space exceeds the reserve by this fraction. The margin prevents
+ * flapping.
+ */
 const RESUME_SHARE = 0.125;
-/** A write buffer of LevelDB, and as much again. */
+/** Twice the size of a LevelDB write buffer. */
 const OPENING_BYTES = 8 * MIB;
-/** Partitions that are named in the log when a disk is full. */
+/** Maximum number of partitions that are logged by name when a disk is full. */
 const NAMED = 5;
 
 /**
- * LevelDB writes up to 4 MiB again for each partition that is opened, and copies some more where a deletion ends within
- * a table. Measured after a restart with 30 partitions on 100 MB: with 25 MB all of them open at once; with 8 and 15 MB
- * some wait until others are done, and deletions work all the same. Small disks cannot spare more than a fifth.
+ * The default reserve. LevelDB rewrites up to 4 MiB for each partition that it opens, and copies more when a deletion
+ * ends inside a table. Measured after a restart with 30 partitions on a 100 MB disk: with a 25 MB reserve all open at
+ * once; with 8 or 15 MB some wait for others to finish, but deletions still work. Small disks cannot spare more than a
+ * fifth.
  */
 export function reserveOf(totalBytes: number): number {
   return Math.min(1024 * MIB, Math.max(totalBytes / 20, Math.min(32 * MIB, totalBytes / 5)));
@@ -56,12 +61,12 @@ export function reserveOf(totalBytes: number): number {
 
 export class DiskRoom {
   readonly #rooms = new Map<string, Room>();
-  /** Named since their disk is full. */
+  /** Partitions that have been logged since their disk became full. */
   readonly #named = new Set<string>();
 
   constructor(private readonly options: DiskRoomOptions) {}
 
-  /** Why a partition takes no append of so many bytes; undefined if it does, and then they count. */
+  /** Returns an error if there is no space to append `bytes`. Otherwise deducts them from the free space. */
   refusal(at: At, bytes: number, origin: ProduceOrigin = 'client'): BarnabasError | undefined {
     const directory = this.options.logs()?.directoryOf?.(at.topicId, at.partition);
     const room = directory === undefined ? undefined : this.#roomOf(directory, bytes);
@@ -76,19 +81,19 @@ export class DiskRoom {
     return error;
   }
 
-  /** Whether the database of a log that went offline for want of room can be opened: that writes some of it again. */
+  /** Whether there is space to reopen a log that went offline on a full disk. Opening rewrites part of its database. */
   mayOpen({ topicId, partition }: At): boolean {
     const directory = this.options.logs()?.directoryOf?.(topicId, partition);
     const room = directory === undefined ? undefined : this.#roomOf(directory, 0);
     return room === undefined || room.leftBytes + room.reserveBytes >= Math.min(OPENING_BYTES, room.reserveBytes / 4);
   }
 
-  /** Whether a directory takes no records. */
+  /** Whether a directory is rejecting writes for lack of space. */
   isFull(directory: string): boolean {
     return this.#roomOf(directory, 0)?.isFull === true;
   }
 
-  /** Those of the partitions that take no records, and that another broker could lead. For the next heartbeat. */
+  /** For the next heartbeat: the partitions that are rejecting writes and that another broker could lead. */
   fullReplicas(partitions: Iterable<At & Pick<ReplicaPartition, 'replicas'>>): internal.FullTopic[] {
     const topics = new Map<string, number[]>();
     for (const at of partitions) {
@@ -103,7 +108,7 @@ export class DiskRoom {
     return [...topics].map(([topicId, numbers]) => ({ topicId, partitions: numbers }));
   }
 
-  /** Undefined where the disk does not say. */
+  /** Returns undefined if the disk does not report its free space. */
   #roomOf(directory: string, bytes: number): Room | undefined {
     const { logs, clock, minFreeBytes } = this.options;
     const known = this.#rooms.get(directory);
@@ -115,7 +120,7 @@ export class DiskRoom {
     const disk = manager?.diskNow?.(directory);
     if (disk === undefined) return undefined;
     const reserveBytes = minFreeBytes < 0 ? reserveOf(disk.totalBytes) : minFreeBytes;
-    // What is on its way to the disk has its room already.
+    // Count writes in flight as space already used.
     let unstableBytes = 0;
     for (const log of manager?.logs() ?? []) unstableBytes += log.unstableBytes;
     const leftBytes = disk.usableBytes - reserveBytes - unstableBytes;
@@ -152,7 +157,7 @@ export class DiskRoom {
   }
 }
 
-/** `isNeeded`: what coordinators write. */
+/** `isNeeded` marks coordinator writes, which may use half of the reserve. */
 function takes({ leftBytes, reserveBytes, isFull }: Room, bytes: number, isNeeded: boolean): boolean {
   return isNeeded ? leftBytes + reserveBytes / 2 >= bytes : leftBytes >= bytes && !isFull;
 }

@@ -1,4 +1,4 @@
-/** What a broker registers as its addresses: what it is told to advertise, or else what it is bound to. */
+/** The endpoints that a broker registers: its advertised listeners, or else the addresses to which it is bound. */
 import { hostname } from 'node:os';
 import { CLIENT_LISTENER, INTERNAL_LISTENER } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
@@ -25,14 +25,17 @@ export function endpointsOf(
   );
 }
 
-/** Nodes that are not told by which listener to come find it by the name INTERNAL: it is the first where no other is given. */
+/**
+ * Nodes with no inter-broker listener configured look for one named INTERNAL. Unless specified, it is the first
+ * listener.
+ */
 function withInternal(endpoints: internal.Endpoint[], interBrokerListener: string | undefined): internal.Endpoint[] {
   const first = endpoints.find(({ name }) => name === interBrokerListener) ?? endpoints[0];
   if (first === undefined || endpoints.some(({ name }) => name === INTERNAL_LISTENER)) return endpoints;
   return [...endpoints, { ...first, name: INTERNAL_LISTENER }];
 }
 
-/** The address for other nodes. They cannot connect to a wildcard such as 0.0.0.0, so the host's name stands for it. */
+/** The address for other nodes. They cannot connect to a wildcard such as 0.0.0.0, so the hostname replaces it. */
 function reachableHost(host: string): string {
   return host === '' || host === '0.0.0.0' || host === '::' ? hostname() : host;
 }

@@ -1,13 +1,13 @@
 /**
- * Lines that come for each of many partitions in one turn, as when a broker dies that led a thousand:
- * a few are written as they are, many become one line with their count. Writing them one by one held up
- * a thousand elections by a third of a second.
+ * Aggregates log messages that repeat for many partitions in one turn, for example after the failure of a broker that
+ * led a thousand partitions. A few are logged individually; more become a single line with a count. Logging each one
+ * delayed a thousand elections by a third of a second.
  *
  * The owner calls `flush` at the end of the turn.
  */
 import type { LogFacts, Logger } from '@barnabas/common';
 
-/** So many lines of a kind in a turn are written as they are. */
+/** Up to this many occurrences of a message in one turn are logged individually. */
 const FEW = 5;
 
 export class GatheredLog {
@@ -15,7 +15,7 @@ export class GatheredLog {
 
   constructor(private readonly logger: Logger) {}
 
-  /** Lines of one message are of one kind. */
+  /** Lines are grouped by message. */
   info(message: string, facts: LogFacts): void {
     const lines = this.#lines.get(message) ?? { facts: [], count: 0 };
     this.#lines.set(message, lines);
@@ -33,7 +33,7 @@ export class GatheredLog {
   }
 }
 
-/** Facts of the first of many, so that they are not taken for those of all. */
+/** Prefixes the first occurrence's fields with "first", so that they are not read as applying to all. */
 function prefixed(facts: LogFacts): LogFacts {
   return Object.fromEntries(
     Object.entries(facts).map(([key, value]) => [`first${key.charAt(0).toUpperCase()}${key.slice(1)}`, value]),

@@ -1,10 +1,10 @@
 /**
- * When a broker that has started may count as ready: once its replicas are in sync where others lead. A rolling
- * restart that waits for that takes no partition below min.insync.replicas.
+ * Startup readiness: a broker is ready once its follower replicas have joined the ISR. A rolling restart that waits for
+ * readiness never takes a partition below min.insync.replicas.
  *
- * Two brokers must not wait for each other, so partitions without a leader do not count (a whole cluster may be
- * starting), nor do replicas that a reassignment adds. A replica that cannot catch up (a throttle, a failed disk) holds
- * the broker up until the time limit.
+ * To keep brokers from waiting for each other, leaderless partitions are ignored (the whole cluster may be starting),
+ * as are replicas being added by a reassignment. A replica that cannot catch up, because of a throttle or a failed
+ * disk, delays readiness until the timeout.
  */
 import type { Logger } from '@barnabas/common';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
@@ -28,7 +28,7 @@ export async function whenInSync({ nodeId, source, timeoutMs, logger }: InSyncOp
   });
 }
 
-/** Partitions that another broker leads and whose in-sync set lacks this broker. */
+/** Partitions led by another broker whose ISR does not include this broker. */
 function* replicasBehind({ topics }: MetadataImage, nodeId: number): Generator<string, void, undefined> {
   for (const { name, partitions } of topics.values()) {
     for (const [number, { leader, replicas, isr, addingReplicas }] of partitions.entries()) {

@@ -1,9 +1,8 @@
 /**
- * Brings what leaders here propose as in-sync sets to the controller: what comes together goes
- * together, one call at a time. Says what became of each; what that means is the core's business.
+ * Sends the ISR proposals of local leaders to the controller, in batches, with one call in flight at a time. Reports
+ * each outcome to the core, which interprets it.
  *
- * An attempt counts as sent from the moment it leaves this queue, and its outcome as unknown whenever
- * the call as a whole fails.
+ * An attempt counts as sent as soon as it leaves this queue. If the whole call fails, its outcome is unknown.
  * Protocol: docs/protocols/replication.md, section 4.
  */
 import { growingPauseMs } from '@barnabas/common';
@@ -19,7 +18,7 @@ export interface IsrProposalsOptions {
   readonly nodeId: number;
   readonly driver: ReplicaDriver;
   readonly controller: Pick<ControllerClient, 'alterPartition'>;
-  /** Of this broker's registration; undefined while there is none. */
+  /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
   /** request.timeout.ms. */
   readonly timeoutMs: number;
@@ -28,7 +27,7 @@ export interface IsrProposalsOptions {
   readonly metrics?: Pick<BrokerMetrics, 'isrUpdateFailed'>;
 }
 
-/** Before a proposal is sent again: the first pause, and the longest while calls go on failing. */
+/** Retry backoff: the initial delay, and the maximum while calls keep failing. */
 const PAUSE = { minMs: 50, maxMs: 1_000 };
 const MAX_PARTITIONS = 1_000;
 
@@ -87,7 +86,7 @@ export class IsrProposals {
     });
   }
 
-  /** What is still wanted, oldest first. */
+  /** Dequeues the proposals that are still pending, oldest first. */
   #take(): [ReplicaPartition, IsrProposal][] {
     const taken: [ReplicaPartition, IsrProposal][] = [];
     for (const [partition, proposal] of this.#queue) {

@@ -1,14 +1,14 @@
 /**
- * A broker's life with the controller: register, catch up, be unfenced, heartbeat, register again
- * when told to, and in the end ask for leave.
+ * The broker's lifecycle with the controller: register, catch up on metadata, get unfenced, send heartbeats,
+ * re-register when required, and finally request a controlled shutdown.
  *
  *   registering -> fenced -> serving -> leaving -> over
  *        ^__________|___________|  (STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED)
  *
- * Does not follow the metadata log (that is the follower's part) and moves no leadership itself.
+ * It neither fetches the metadata log (the metadata follower does) nor moves leadership itself.
  *
- * A broker that was cut off, or whose process stood still, may have been fenced, and other brokers may lead its
- * partitions, before it hears of that. Code that must not answer as a deposed leader awaits `whenSure` first.
+ * After a network partition or a process pause, a broker may have been fenced and have lost its leaderships without
+ * knowing it. Code that must not respond as a deposed leader awaits `whenSure` first.
  * Protocol: docs/protocols/metadata.md.
  */
 import { deferred } from '@barnabas/common';
@@ -22,9 +22,10 @@ import type { internal } from '@barnabas/protocol';
 import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
 
 /**
- * Undefined while the controller has answered lately: then no other broker leads a partition that this one leads.
- * Otherwise resolves when the controller has answered a new heartbeat and this broker has applied the metadata up to
- * that answer. Also resolves when the heartbeat fails, so callers call again: only undefined means sure.
+ * Confirms leadership. Returns undefined if the controller has responded recently, which guarantees that no other
+ * broker leads this broker's partitions. Otherwise returns a promise that resolves once a new heartbeat has succeeded
+ * and the metadata has been applied up to that response. It also resolves if the heartbeat fails, so callers must call
+ * again: only undefined is a confirmation.
  */
 export type WhenSure = () => Promise<void> | undefined;
 
@@ -35,19 +36,19 @@ export interface TenantReports {
 
 export interface LifecycleOptions {
   readonly nodeId: number;
-  /** Empty if it has none. */
+  /** Empty if no rack is configured. */
   readonly rack: string;
-  /** On which it runs; undefined if it was not told. */
+  /** The machine on which the broker runs, if configured. */
   readonly machine?: string | undefined;
-  /** log.flush.interval.messages, as the broker was started with it. */
+  /** The value of log.flush.interval.messages at startup. */
   readonly flushIntervalMessages: number;
   readonly controller: Pick<ControllerClient, 'registerBroker' | 'brokerHeartbeat'>;
-  /** Opens the stream by which the controller notices that this process is gone. */
+  /** Opens the stream whose closing tells the controller that this process has exited. */
   readonly watch?: ControllerClient['watchBroker'] | undefined;
   readonly source: MetadataSource;
-  /** What heartbeats tell of tenants, and hear. */
+  /** Supplies tenant usage for heartbeats, and receives the tenants that are over their storage limit. */
   readonly tenants?: TenantReports;
-  /** Replicas that take no records, for heartbeats. */
+  /** Replicas that are rejecting writes because of a full disk, for heartbeats. */
   readonly fullReplicas?: () => internal.FullTopic[];
   readonly heartbeatIntervalMs: number;
   readonly registrationTimeoutMs: number;
@@ -55,54 +56,54 @@ export interface LifecycleOptions {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
-  /** The controller refuses this broker for good. */
+  /** Called when the controller rejects this broker permanently. */
   readonly onFault: (fault: Error) => void;
 }
 
-/** While something is expected of the controller, it is asked more often than every heartbeat interval. */
+/** The shorter heartbeat interval used while the broker is waiting for the controller to act. */
 const IMPATIENT_MS = 100;
 /** A stalled disk must not delay moving the leaderships away. */
 const LAST_GENERATION_TIMEOUT_MS = 500;
 const SHORTEST_CALL_TIMEOUT_MS = 1_000;
-/** Well within broker.session.timeout.ms, before whose end the controller replaces no silent leader. */
+/** Well within broker.session.timeout.ms, before which the controller does not replace an unresponsive leader. */
 const INTERVALS_UNTIL_UNSURE = 2;
 
 export class BrokerLifecycle {
-  /** New with each process. */
+  /** Unique to each broker process. */
   readonly incarnationId: string;
   readonly #abort = new AbortController();
   readonly #left = deferred<void>();
   #endpoints: internal.Endpoint[] = [];
   #clusterId = '';
-  /** Of the log directory. */
+  /** The id of the log directory. */
   #directoryId: string | undefined;
   #restores: RestoreDetector | undefined;
   #brokerEpoch: number | undefined;
-  /** The last registration after which nothing has been lost; -1 after a crash. */
+  /** The latest broker epoch since which no data has been lost, or -1 after a crash. */
   #previousEpoch = -1;
   #leaving = false;
   #over = false;
   #running: Promise<void> = Promise.resolve();
   #pause: { readonly timer: Timer; readonly done: Deferred<void> } | undefined;
-  /** When the last heartbeat was sent that has been answered. */
+  /** Send time of the latest heartbeat that got a response. */
   #answeredSentAtMs = -Infinity;
   /** Set while the stream of `watch` is open. */
   #watchedEpoch: number | undefined;
   /** When that stream last closed. The controller may fence this broker soon afterwards. */
   #unwatchedAtMs = -Infinity;
-  /** They want to know what has become of this broker: the next heartbeat tells. */
+  /** Callers of `whenSure` that are waiting for the next heartbeat. */
   #unsure: Deferred<void>[] = [];
 
   constructor(private readonly options: LifecycleOptions) {
     this.incarnationId = randomUuid(options.random);
   }
 
-  /** Of the registration that holds now; undefined in between. */
+  /** The current broker epoch, or undefined while the broker is not registered. */
   get currentEpoch(): number | undefined {
     return this.#brokerEpoch;
   }
 
-  /** The same; throws BROKER_NOT_AVAILABLE in between. */
+  /** The current broker epoch. Throws BROKER_NOT_AVAILABLE while the broker is not registered. */
   get brokerEpoch(): number {
     if (this.#brokerEpoch !== undefined) return this.#brokerEpoch;
     throw new BarnabasError('BROKER_NOT_AVAILABLE', 'the broker is registering with the controller: retry');
@@ -119,7 +120,7 @@ export class BrokerLifecycle {
     return sure.promise;
   }
 
-  /** Registers and waits until the metadata log says that this broker serves. */
+  /** Registers and waits until the metadata log shows this broker as unfenced. */
   async start(
     endpoints: internal.Endpoint[],
     clusterId: string,
@@ -151,7 +152,7 @@ export class BrokerLifecycle {
     );
   }
 
-  /** Asks for leave; resolves when the controller has moved leaderships away, or after `timeoutMs`. */
+  /** Requests a controlled shutdown. Resolves once the controller has moved all leaderships, or after `timeoutMs`. */
   async leave(timeoutMs: number): Promise<void> {
     if (this.#brokerEpoch === undefined || this.#over) return;
     const timeout = this.options.timers.after(timeoutMs, () => this.#left.resolve());
@@ -162,7 +163,7 @@ export class BrokerLifecycle {
     timeout.cancel();
   }
 
-  /** Afterwards every copy that was taken while this broker served is recognized as older. */
+  /** Advances the disk generation, so that any copy taken while this broker was serving is detected as outdated. */
   async #advanceLastGeneration(restores: RestoreDetector): Promise<void> {
     const late = deferred<void>();
     const timer = this.options.timers.after(LAST_GENERATION_TIMEOUT_MS, () => late.resolve());
@@ -170,7 +171,7 @@ export class BrokerLifecycle {
     timer.cancel();
   }
 
-  /** No more heartbeats. */
+  /** Stops sending heartbeats. */
   async stop(): Promise<void> {
     this.#over = true;
     this.#abort.abort();
@@ -194,14 +195,14 @@ export class BrokerLifecycle {
     }
   }
 
-  /** A heartbeat that comes before cannot unfence the broker, so it is worth a short wait. */
+  /** Waits briefly for the registration to appear in the metadata. An earlier heartbeat cannot unfence the broker. */
   async #sawOwnRegistration(): Promise<void> {
     const { source, nodeId } = this.options;
     const epoch = this.#brokerEpoch;
     await source.waitFor((image) => image.brokers.get(nodeId)?.epoch === epoch, IMPATIENT_MS);
   }
 
-  /** Tries again until it succeeds, is refused for good, or the deadline passes. */
+  /** Retries until registration succeeds, fails permanently, or the deadline passes. */
   async #registerUntil(deadline: number): Promise<void> {
     const { clock, logger } = this.options;
     for (;;) {
@@ -241,12 +242,12 @@ export class BrokerLifecycle {
     }
     const { brokerEpoch } = response;
     this.#brokerEpoch = brokerEpoch;
-    // As long as this process lives, nothing that it has written is lost: it may say so if it has to register again.
+    // No written data is lost while this process lives, so it can claim this epoch if it has to register again.
     this.#previousEpoch = brokerEpoch;
     logger.info('Registered with the controller', { brokerEpoch, incarnationId: this.incarnationId });
   }
 
-  /** True when nothing is expected of the controller before the next regular heartbeat. */
+  /** Sends a heartbeat. Returns true if the next one can wait for the regular interval. */
   async #beat(): Promise<boolean> {
     const { nodeId, controller, source, tenants, heartbeatIntervalMs, clock, logger } = this.options;
     const sentAtMs = clock.monotonic();
@@ -294,7 +295,7 @@ export class BrokerLifecycle {
     }
   }
 
-  /** Call it after a heartbeat, which has found the active controller. */
+  /** Call after a successful heartbeat, which has located the active controller. */
   #watch(brokerEpoch: number): void {
     const { watch, nodeId: brokerId, clock } = this.options;
     if (watch === undefined || this.#watchedEpoch === brokerEpoch || this.#over) return;
@@ -318,7 +319,7 @@ export class BrokerLifecycle {
     });
   }
 
-  /** What had been decided when the heartbeat arrived is still to come here. */
+  /** Waits for the metadata that had been committed when the controller received the heartbeat. */
   async #heard(
     { metadataOffset = 0 }: internal.BrokerHeartbeatResponse,
     sentAtMs: number,
@@ -349,12 +350,12 @@ export class BrokerLifecycle {
   }
 }
 
-/** The controller has fenced and forgotten this registration, or another has taken its place. */
+/** The controller has fenced and dropped this registration, or another registration has replaced it. */
 function isUnknownThere({ errorName }: BarnabasError): boolean {
   return errorName === 'STALE_BROKER_EPOCH' || errorName === 'BROKER_ID_NOT_REGISTERED';
 }
 
-/** A registration that is refused like this may be accepted a little later. */
+/** Whether a failed registration is worth retrying. */
 function mayPass(error: BarnabasError): boolean {
   // The previous incarnation of this broker may still count as alive, until its session ends.
   return error.retriable || error.errorName === 'DUPLICATE_BROKER_REGISTRATION';

@@ -1,6 +1,6 @@
 /**
- * Reports replicas that cannot be used to the controller, and repeats each report until the controller has answered.
- * Only then does the controller elect another leader, which the partition's clients wait for.
+ * Reports offline replicas to the controller, and retries until it responds. The controller elects another leader only
+ * after such a report, and the partition's clients wait until then.
  *
  * Protocol: docs/protocols/replication.md, section 9.
  */
@@ -13,7 +13,7 @@ export interface OfflineReportsOptions {
   readonly nodeId: number;
   readonly driver: ReplicaDriver;
   readonly controller: Pick<ControllerClient, 'reportOfflineReplicas'>;
-  /** Of this broker's registration; undefined while there is none. */
+  /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
   /** request.timeout.ms. */
   readonly timeoutMs: number;
@@ -25,7 +25,7 @@ const PAUSE_MS = 500;
 const MAX_REPLICAS = 10_000;
 
 export class OfflineReports {
-  /** What has to be told, with the leader epoch that the broker knew. */
+  /** Replicas to report, each with the leader epoch that the broker knew at the time. */
   readonly #queue = new Map<ReplicaPartition, number>();
   readonly #abort = new AbortController();
   #isDue = false;
@@ -38,7 +38,7 @@ export class OfflineReports {
     this.#queue.set(partition, leaderEpoch);
     if (this.#isDue) return;
     this.#isDue = true;
-    // A disk that fails takes many with it: they go together.
+    // A disk failure affects many replicas, so batch their reports.
     void Promise.resolve().then(() => {
       this.#isDue = false;
       this.#send();

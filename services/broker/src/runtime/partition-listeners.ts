@@ -1,6 +1,6 @@
 /**
- * Who reads a partition here, or waits for its replicas, and is told of changes. Of a partition that
- * this broker cannot serve any more they are told once, and then of nothing.
+ * Notifies readers of a partition, and callers waiting for its replicas, of changes. When this broker can no longer
+ * serve the partition, its listeners are notified once and removed.
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { ReplicaPartition } from './replica-partition.js';
@@ -8,16 +8,16 @@ import type { ReplicaPartition } from './replica-partition.js';
 export interface PartitionListener {
   /** The high watermark has moved. */
   onHighWatermark?(): void;
-  /** Committed ISR, log starts of followers, or who serves, of a partition led here. */
+  /** On a leader: the committed ISR, a follower's log start offset or the set of serving brokers has changed. */
   onReplicasMoved?(): void;
-  /** This broker cannot serve the partition any more; nothing follows. */
+  /** This broker can no longer serve the partition. No further calls follow. */
   onUnavailable(error: BarnabasError): void;
 }
 
 export class PartitionListeners {
   readonly #listeners = new Map<ReplicaPartition, Set<PartitionListener>>();
 
-  /** Tells the listener of changes from now on, until the returned function is called. */
+  /** Registers a listener. Returns a function that removes it. */
   listen(partition: ReplicaPartition, listener: PartitionListener): () => void {
     const listeners = this.#listeners.get(partition) ?? new Set();
     this.#listeners.set(partition, listeners.add(listener));
@@ -40,7 +40,7 @@ export class PartitionListeners {
   unavailable(partition: ReplicaPartition, error: BarnabasError): void {
     const listeners = this.#listeners.get(partition);
     this.#listeners.delete(partition);
-    // A copy: one of them may take others out.
+    // Iterate over a copy, because one listener may remove others.
     if (listeners !== undefined) for (const listener of [...listeners]) listener.onUnavailable(error);
   }
 

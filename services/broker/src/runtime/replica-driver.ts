@@ -1,13 +1,12 @@
 /**
- * Runs the replica manager on real logs and streams: the only way to the replicas of this broker. What
- * others say or have found out becomes an event of the core; what the core orders is carried out. Does
- * not decide anything: that is the core's part.
+ * Runs the replica manager against real logs and streams, and is the only entry point to this broker's replicas. It
+ * turns calls into events for the core and executes the resulting effects. All decisions are made by the core.
  *
- *   turns                one event in, its effects out; the rules TU1 to TU3
- *   replica-effects      carries them out, with the help of
+ *   turns                handles one event and its effects at a time; rules TU1 to TU3
+ *   replica-effects      executes effects, using
  *     replica-appends, replica-logs, replica-timers, partition-listeners
- *   key-lookups          what conditions of appends ask, before their turn
- *   replication-port.ts  what streams between brokers (replication/) are for it
+ *   key-lookups          looks up the keys of conditional appends before their turn
+ *   replication-port.ts  the interface to inter-broker streams (replication/)
  */
 import type { Clock, Logger, Timers } from '@barnabas/common';
 import type { LogManager, PartitionLog } from '@barnabas/log';
@@ -47,9 +46,9 @@ export interface ReplicaDriverOptions {
   readonly configs: TopicConfigs;
   /** Kafka's replica.lag.time.max.ms. */
   readonly replicaLagTimeMaxMs: number;
-  /** barnabas.log.stray.delete.delay.ms; a week if it is left out. */
+  /** barnabas.log.stray.delete.delay.ms. Defaults to one week. */
   readonly strayKeepMs?: number;
-  /** Without it disks are written to until they refuse. */
+  /** If absent, free space is not checked and writes continue until the disk fails them. */
   readonly room?: DiskRoom;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -70,7 +69,7 @@ export class ReplicaDriver {
   readonly #timers: ReplicaTimers;
   readonly #listeners = new PartitionListeners();
   readonly #effects: ReplicaEffects;
-  /** Made for the first append with a condition. */
+  /** Created on the first conditional append. */
   #lookups: KeyLookups | undefined;
   #refusing = false;
   #metadataOffset = -1;
@@ -133,7 +132,7 @@ export class ReplicaDriver {
     return this.#manager.findById(topicId, partition);
   }
 
-  /** What the metadata log says of a broker. */
+  /** Returns a broker's state according to the metadata log. */
   broker(id: number): BrokerView | undefined {
     return this.#manager.broker(id);
   }
@@ -146,7 +145,7 @@ export class ReplicaDriver {
     this.#turns.take({ type: 'brokers', brokers });
   }
 
-  /** The broker is registered and unfenced: leaders are followed, and in-sync sets changed, from now on. */
+  /** Enables following leaders and changing ISRs. Called once the broker is registered and unfenced. */
   startReplication(replication: ReplicationPort): void {
     this.#effects.startReplication(replication);
     this.#turns.take({ type: 'caughtUp', metadataOffset: this.#metadataOffset });
@@ -165,7 +164,7 @@ export class ReplicaDriver {
     else this.#lookups.produce(partition, input);
   }
 
-  /** Why nobody can write to a partition that this broker leads, for a reason of its disk; undefined if one can. */
+  /** Returns an error if a partition cannot accept writes on this leader, as when its disk has failed or is full. */
   writeRefusal(partition: ReplicaPartition): BarnabasError | undefined {
     return partition.refusal() ?? this.options.room?.refusal(partition, 0);
   }
@@ -192,7 +191,7 @@ export class ReplicaDriver {
     if (replica !== undefined) this.#failed(replica, error);
   }
 
-  /** The open log of a partition that this broker leads; rejects with what its refusal says. */
+  /** Returns the open log of a partition that this broker leads. Rejects with the error from `partition.refusal()`. */
   openLog(partition: ReplicaPartition): Promise<PartitionLog> {
     return this.#whenOpen(partition, partition.refusal());
   }
@@ -203,7 +202,7 @@ export class ReplicaDriver {
   }
 
   #whenOpen(partition: ReplicaPartition, refusal: BarnabasError | undefined): Promise<PartitionLog> {
-    // A log that opens now is never reported to the core: its offsets there would be those of no log.
+    // A log opened after the driver has stopped is never reported to the core, whose offsets would then be invalid.
     if (this.#turns.areOver) return Promise.reject(notServing());
     if (refusal !== undefined) return Promise.reject(refusal);
     const log = this.openedLog(partition);
@@ -218,17 +217,17 @@ export class ReplicaDriver {
     return partition.log.kind === 'online' ? this.#logs.get(partition) : undefined;
   }
 
-  /** Tells the listener of changes from now on, until the returned function is called. */
+  /** Registers a listener. Returns a function that removes it. */
   listen(partition: ReplicaPartition, listener: PartitionListener): () => void {
     return this.#listeners.listen(partition, listener);
   }
 
-  /** Refuses new entries from now on; those on their way are still answered. */
+  /** Rejects new produce entries. Entries in flight still get their responses. */
   refuseProduce(): void {
     this.#refusing = true;
   }
 
-  /** The controller knows that the replica is offline; the metadata log shows it at this offset. */
+  /** The controller has recorded the replica as offline, at this offset of the metadata log. */
   offlineReported(partition: ReplicaPartition, metadataOffset: number): void {
     this.#turns.take({ type: 'offlineReported', partition, metadataOffset });
   }
@@ -240,7 +239,7 @@ export class ReplicaDriver {
     if (this.#manager.hasFailures) this.#turns.take({ type: 'caughtUp', metadataOffset });
   }
 
-  /** Takes no more events; what was appended stays with the log manager, which is closed by its owner. */
+  /** Stops handling events. Appended data stays with the log manager, which its owner closes. */
   async stop(): Promise<void> {
     this.#turns.end();
     const error = notServing();
@@ -249,7 +248,7 @@ export class ReplicaDriver {
     await this.#logs.settled();
   }
 
-  // --- what followers say to a leader here ---
+  // --- messages from followers to a local leader ---
 
   followed(partition: ReplicaPartition, follow: Follow, sink: FollowSink): void {
     this.#turns.take({ type: 'followed', partition, follow, sink });
@@ -269,12 +268,12 @@ export class ReplicaDriver {
     this.#turns.take({ type: 'followerProgress', partition, brokerId, sink, ...said, now });
   }
 
-  /** What has become of a proposal. */
+  /** Reports the outcome of an ISR proposal. */
   isrAnswered(partition: ReplicaPartition, proposal: IsrProposal, answer: IsrAnswer): void {
     this.#turns.take({ type: 'isrAnswered', partition, proposal, answer, now: this.options.clock.monotonic() });
   }
 
-  // --- what leaders say to a follower here ---
+  // --- messages from leaders to a local follower ---
 
   linked(partition: ReplicaPartition): void {
     this.#turns.take({ type: 'linked', partition });

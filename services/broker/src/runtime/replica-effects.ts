@@ -1,13 +1,12 @@
 /**
- * Carries out what the replica manager orders, each effect inside the turn that ordered it. Decides
- * nothing: that is the core's part.
+ * Executes the replica manager's effects, each within the turn that produced it. All decisions are made by the core.
  *
- * Owns the connections to leaders and to the controller. Until replication has started, effects for them are dropped,
- * and the core issues them again once it has. The rest goes to
- *   replica-appends      what is appended
- *   replica-logs         files
- *   replica-timers       what is to happen later
- *   partition-listeners  who reads a partition here
+ * Owns the connections to leaders and to the controller. Their effects are dropped until replication has started, at
+ * which point the core issues them again. Other effects are delegated to:
+ *   replica-appends      appends
+ *   replica-logs         file operations
+ *   replica-timers       delayed events
+ *   partition-listeners  notifications for local readers
  */
 import { growingPauseMs, unreachable } from '@barnabas/common';
 import type { Clock, Logger } from '@barnabas/common';
@@ -38,13 +37,13 @@ export interface ReplicaEffectsOptions {
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
 }
 
-/** Of a follower that is refused. */
+/** Backoff for a follower whose request was rejected. */
 const PAUSE = { minMs: 20, maxMs: 1_000 };
-/** Of a follower whose disk is full: it asks again all the same, and so hears of deletions. */
+/** Backoff for a follower whose disk is full. It keeps retrying so that it learns of deletions. */
 const FULL_PAUSE_MS = 5_000;
-/** Of a partition whose disk was full. */
+/** Backoff for reopening a partition whose disk was full. */
 const REOPENING = { minMs: 1_000, maxMs: 10_000 };
-/** Before a failed log is opened again. */
+/** Backoff for reopening a failed log. */
 const REVIVAL = { minMs: 1_000, maxMs: 60_000 };
 
 export class ReplicaEffects {
@@ -138,7 +137,7 @@ export class ReplicaEffects {
     listeners.unavailable(partition, error);
   }
 
-  /** Opens a failed log again, after deleting it if it is corrupt: no replica counts on its records any more. */
+  /** Reopens a failed log, deleting it first if it is corrupt. No replica depends on its records by now. */
   #revive(partition: ReplicaPartition, corrupt: boolean, attempt: number): void {
     const { logs, timers, logger } = this.options;
     const { topic, partition: number, leader } = partition;
@@ -161,7 +160,7 @@ export class ReplicaEffects {
     });
   }
 
-  /** Waits for room, and does not try without: each failure would be told. */
+  /** Waits for free space before retrying, because every failed attempt would be reported. */
   #reopenLater(partition: ReplicaPartition, attempt: number): void {
     const { timers, turns, room } = this.options;
     timers.afterPause(growingPauseMs(REOPENING, attempt), () => {
@@ -171,7 +170,7 @@ export class ReplicaEffects {
     });
   }
 
-  // --- the leader's part ---
+  // --- leader effects ---
 
   #replicasMoved(partition: ReplicaPartition): void {
     this.options.listeners.replicasMoved(partition);
@@ -204,7 +203,7 @@ export class ReplicaEffects {
     });
   }
 
-  // --- the follower's part ---
+  // --- follower effects ---
 
   #ask(partition: ReplicaPartition, handle: number): void {
     const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier } = this.options.logs.ofOnline(partition);
@@ -221,7 +220,7 @@ export class ReplicaEffects {
   }
 }
 
-/** The log end, the high watermark or the log start of a partition led here has moved. */
+/** Notifies followers that the leader's log end, high watermark or log start has moved. */
 function tellFollowers({ leading }: ReplicaPartition): void {
   if (leading?.hasFollowers !== true) return;
   for (const { sink } of leading.followers()) sink?.moved();

@@ -1,9 +1,8 @@
 /**
- * The logs that are open on this broker, and what is being done to their files: one step after the
- * other for each replica, so that nothing is opened while it is being deleted. What is appended is
- * replica-appends.ts.
+ * This broker's open logs and the operations on their files. Operations are serialized per replica, so that a log is
+ * never opened while it is being deleted. Appends are in replica-appends.ts.
  *
- * Decides nothing: the core says what is to be done, and is told what came of it.
+ * The core decides what to do, and this class reports the results back.
  */
 import { InvariantError, deferred, present } from '@barnabas/common';
 import type { Deferred, Logger } from '@barnabas/common';
@@ -23,7 +22,7 @@ export interface ReplicaLogsOptions {
   readonly strayKeepMs: number;
   /** The log has been opened, truncated or emptied: its offsets are known, and all of it is stable. */
   readonly onOpened: (partition: ReplicaPartition, log: PartitionLog) => void;
-  /** Records below are gone. */
+  /** Records below this offset have been deleted. */
   readonly onLogStart: (partition: ReplicaPartition, logStartOffset: number) => void;
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
   readonly onFault: (fault: Error) => void;
@@ -32,7 +31,7 @@ export interface ReplicaLogsOptions {
 export class ReplicaLogs {
   readonly #logs = new Map<ReplicaPartition, PartitionLog>();
   readonly #openings = new Map<ReplicaPartition, Deferred<PartitionLog>>();
-  /** What is being done to a replica's files, so that a later step waits for it. */
+  /** The latest file operation of each replica, which the next operation waits for. */
   readonly #fileWork = new Map<string, Promise<void>>();
 
   constructor(private readonly options: ReplicaLogsOptions) {}
@@ -46,7 +45,7 @@ export class ReplicaLogs {
     return present(this.#logs.get(partition), 'the log of an online partition');
   }
 
-  /** Resolves with the log once `online` is called for it; rejects with what `refuse` says. */
+  /** Resolves with the log once `online` is called for it, or rejects with the error passed to `refuse`. */
   whenOnline(partition: ReplicaPartition): Promise<PartitionLog> {
     let opening = this.#openings.get(partition);
     if (opening === undefined) {
@@ -99,11 +98,11 @@ export class ReplicaLogs {
       from: logEndOffset,
       to,
     });
-    // After an unclean election: compaction may have removed records for later ones that are truncated now.
+    // After an unclean election, compaction may have removed records in favor of later ones that are now truncated.
     this.#reshape(partition, (log) => log.truncateTo(to < log.compactedTo ? Math.min(to, log.logStartOffset) : to));
   }
 
-  /** Takes away what the source of a mirror does not have, once. */
+  /** Truncates, once, the records that a mirror's source does not have. */
   cut(partition: ReplicaPartition, { offset, leaderEpoch }: LogCut): void {
     const { logs, logger } = this.options;
     this.#reshape(partition, async (log) => {
@@ -116,7 +115,8 @@ export class ReplicaLogs {
         from: offset,
         to: logEndOffset,
       });
-      // First: a crash in between would leave a log that ends below what was committed of it, which is a lost one.
+      // Lower the checkpoint first. Otherwise a crash would leave a log that ends below its high watermark, which is
+      // treated as data loss.
       log.noteHighWatermark(Math.min(log.highWatermark, Math.max(offset, log.logStartOffset)));
       await logs.checkpoint();
       await log.truncateTo(Math.max(offset, log.logStartOffset));
@@ -141,13 +141,13 @@ export class ReplicaLogs {
     this.#reshape(partition, (log) => log.truncateFullyAndStartAt(at, source));
   }
 
-  /** Cuts off what is below. The log takes this while it is in use, so it is no step on its files. */
+  /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */
   followLogStart(partition: ReplicaPartition, logStartOffset: number): void {
     const { onLogStart, onFault } = this.options;
     const log = this.#logs.get(partition);
     log?.deleteRecordsBefore(logStartOffset).then(
       () => onLogStart(partition, log.logStartOffset),
-      // A failure of the disk takes the log offline, which is reported; after a truncation the core asks again.
+      // A disk failure takes the log offline and is reported that way. After a truncation, the core retries.
       (error: unknown) => {
         if (error instanceof InvariantError) onFault(error);
       },
@@ -175,7 +175,7 @@ export class ReplicaLogs {
     this.#afterFileWork(partition, () => this.#forget(partition, (logs) => logs.closeLog));
   }
 
-  /** `isKept`: its files are put aside, and used again if the partition is back. */
+  /** With `isKept`, the files are moved aside and reused if the partition reappears. */
   delete(partition: ReplicaPartition, isKept: boolean): void {
     const { strayKeepMs: keepMs, logger } = this.options;
     if (isKept) {
@@ -193,7 +193,7 @@ export class ReplicaLogs {
     );
   }
 
-  /** Resolves when nothing is being done to files. */
+  /** Resolves when the pending file operations have finished. */
   async settled(): Promise<void> {
     await Promise.all(this.#fileWork.values());
   }
@@ -236,7 +236,7 @@ export class ReplicaLogs {
     }
   }
 
-  /** Steps on the files of one replica come one after the other. */
+  /** Serializes the file operations of one replica. */
   #afterFileWork(partition: ReplicaPartition, step: () => Promise<void>): void {
     const key = `${partition.topicId}-${partition.partition}`;
     const work: Promise<void> = (this.#fileWork.get(key) ?? Promise.resolve()).then(step).finally(() => {
@@ -247,8 +247,8 @@ export class ReplicaLogs {
 }
 
 /**
- * A log whose every write was synced cannot end below what was committed of it: its directory was lost, or
- * another one is in its place. Others may count on it for what it does not have any more.
+ * A log that syncs every write cannot end below its committed offset, unless its directory was lost or replaced. Other
+ * replicas may be relying on it for records that it no longer has.
  */
 function mustBeWhole(log: PartitionLog): void {
   const { checkpointedHighWatermark, logEndOffset } = log;
@@ -261,9 +261,9 @@ function mustBeWhole(log: PartitionLog): void {
 }
 
 /**
- * The CRC of a batch does not cover its leader epoch, and the controller has given out no epoch above
- * the partition's. An append would find the log ahead of it, which is a fault of the broker; this is
- * one of the disk, and takes only the partition offline.
+ * Detects a corrupt leader epoch. A batch's CRC does not cover its epoch, and the controller has issued none above the
+ * partition's current one. Left to the next append, the mismatch would be a fatal broker fault. Detected here, it is a
+ * disk failure that takes only this partition offline.
  */
 function mustFit(log: PartitionLog, { leaderEpoch }: ReplicaPartition): void {
   if (log.latestEpoch <= leaderEpoch) return;

@@ -1,7 +1,7 @@
 /**
- * What tenants store, write and read in the partitions that this broker leads: counted for metrics, told to the controller
- * with each heartbeat. The controller adds up what all leaders say, and answers which tenants are full: their producers are
- * refused here until they are not any more.
+ * Measures the bytes that each tenant stores, writes and reads in the partitions led by this broker, for metrics and
+ * for heartbeats. The controller sums the reports of all leaders and returns the tenants that are over their storage
+ * limit. This broker rejects their writes until they are back under it.
  */
 import type { Clock, Counter, Metrics } from '@barnabas/common';
 import { Tenants } from '@barnabas/metadata';
@@ -18,14 +18,14 @@ export interface TenantMeterOptions {
   readonly metrics: Metrics;
 }
 
-/** The size of a log is known once it is open. So many are opened at once to learn it. */
+/** A log's size is known only once it is open. At most this many logs are opened at a time to measure them. */
 const MAX_OPENINGS = 100;
 
 export class TenantMeter implements MetadataPublisher {
   readonly name = 'tenants';
-  /** There are tenants: what is written and read is to be counted. */
+  /** Whether any tenants exist, so that traffic must be counted. */
   isCounted = false;
-  /** Some are full: `check` is to be asked. */
+  /** Whether any tenant is over its storage limit, so that `check` must be called. */
   hasFull = false;
   readonly #options: TenantMeterOptions;
   readonly #written: Counter;
@@ -82,13 +82,13 @@ export class TenantMeter implements MetadataPublisher {
     });
   }
 
-  /** What the controller has answered. */
+  /** Applies the controller's response. */
   heard(fullTenants: readonly string[]): void {
     this.#full = new Set(fullTenants);
     this.hasFull = fullTenants.length > 0;
   }
 
-  /** Throws POLICY_VIOLATION for a topic whose tenant is full. */
+  /** Throws POLICY_VIOLATION if the topic's tenant is over its storage limit. */
   check(topic: string): void {
     const tenant = Tenants.of(this.#options.image().configs).ofTopic(topic);
     if (tenant === undefined || !this.#full.has(tenant.name)) return;
@@ -114,7 +114,7 @@ export class TenantMeter implements MetadataPublisher {
     return traffic;
   }
 
-  /** By tenant; those that have no partition led here are left out. */
+  /** Stored bytes by tenant. Tenants with no partition led by this broker are omitted. */
   #sizes(): ReadonlyMap<string, number> {
     const sizes = new Map<string, number>();
     const driver = this.#options.driver();
@@ -127,7 +127,7 @@ export class TenantMeter implements MetadataPublisher {
       sizes.set(tenant, (sizes.get(tenant) ?? 0) + (log?.sizeInBytes ?? 0));
       if (log !== undefined || openings === MAX_OPENINGS) continue;
       openings += 1;
-      // A log that cannot be opened goes offline, and says so itself.
+      // A log that fails to open goes offline, which is reported separately.
       driver.openLog(partition).catch(() => undefined);
     }
     return sizes;
@@ -136,7 +136,7 @@ export class TenantMeter implements MetadataPublisher {
 
 const WINDOW_MS = 15_000;
 
-/** Bytes a second over the last one to two windows. */
+/** Bytes per second over the last one to two windows. */
 class Rate {
   #total = 0;
   #before: { readonly at: number; readonly total: number };

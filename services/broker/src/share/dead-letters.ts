@@ -1,10 +1,10 @@
 /**
- * Writes records that are given up to the dead letter topics of their groups, and only then lets the groups be done with
- * them: a record is in one of the two at every moment. A coordinator that dies in between leaves its successor to write
- * it again, so it may be there twice.
+ * Writes given-up records to their group's dead letter topic, and only then marks them as finished, so a record is
+ * never missing from both. If the coordinator fails in between, its successor writes the record again, which may
+ * duplicate it.
  *
- * Records whose topic would delete them before their next delivery are written again, too: behind the others of their
- * own topic, to wait there.
+ * Also rewrites records that retention would delete before their next delivery. They are appended to their own topic
+ * and wait there.
  */
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { InvariantError } from '@barnabas/common';
@@ -14,7 +14,7 @@ import type { DeadLetter, SharePlace, ShareShard } from './core/index.js';
 import type { RecordLookup } from './record-lookup.js';
 import { toWaiting } from './shared-records.js';
 
-/** Appends a record to a topic; the promise is of its acknowledgement by all replicas in sync. */
+/** Appends a record to a topic. Resolves once all in-sync replicas have acknowledged it. */
 export type SendDeadLetter = (
   topic: string,
   record: v1.ConsumedRecord,
@@ -24,7 +24,7 @@ export type SendDeadLetter = (
 
 export interface DeadLetterOptions {
   readonly shard: ShareShard;
-  /** The first of them, once it is committed that they are given up: else a record could be both dead and accepted. */
+  /** Returns up to `max` dead letters once their state is committed. Otherwise a record could be dead and accepted. */
   readonly letters: (max: number) => Promise<readonly DeadLetter[]>;
   readonly lookup: RecordLookup;
   readonly send: SendDeadLetter;
@@ -35,7 +35,7 @@ export interface DeadLetterOptions {
   readonly onFault: (fault: Error) => void;
 }
 
-/** Kafka's names. */
+/** The same header names as in Kafka. */
 export const DEAD_LETTER_HEADERS = {
   topic: '__dlq.errors.topic',
   partition: '__dlq.errors.partition',
@@ -57,7 +57,7 @@ export class DeadLetters {
 
   constructor(private readonly options: DeadLetterOptions) {}
 
-  /** There may be some. */
+  /** Checks for dead letters and writes them. */
   look(): void {
     this.#isDue = true;
     if (this.#isWriting || this.#isStopped) return;
@@ -90,7 +90,7 @@ export class DeadLetters {
   }
 
   async #write(): Promise<void> {
-    // So that the caller's turn is over.
+    // Let the caller's turn finish first.
     await Promise.resolve();
     while (this.#isDue && !this.#isStopped) {
       this.#isDue = false;

@@ -1,4 +1,4 @@
-/** Puts the coordinator of share groups of a broker together, with the producer of its dead letters. */
+/** Assembles the broker's share group coordinator and its dead letter producer. */
 import { Producer } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { BrokerConfig } from '../config.js';
@@ -12,7 +12,7 @@ type Given = 'nodeId' | 'topic' | 'defaults' | 'commitTimeoutMs' | 'sendDeadLett
 
 export interface Shares {
   readonly coordinator: ShareCoordinator;
-  /** After the coordinator has stopped. */
+  /** Call after the coordinator has stopped. */
   close(): void;
 }
 
@@ -51,7 +51,7 @@ export function makeShares(
   return { coordinator, close: () => deadLetters.close() };
 }
 
-/** Made when there is the first one. */
+/** Creates its producer lazily, for the first dead letter. */
 class DeadLetterProducer {
   #producer: Producer | undefined;
 

@@ -1,6 +1,7 @@
 /**
- * Reads one partition ahead for a share group, in its own window, so that a partition whose records no consumer takes
- * does not hold up the others. Records are offered to the shard while it has room, and kept until they are sent.
+ * Reads ahead in one partition for a share group. Each partition has its own fetch window, so one whose records are not
+ * being consumed does not block the others. Records are offered to the shard while it has capacity, and cached until
+ * they are sent.
  */
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
@@ -11,16 +12,16 @@ import { decodeBatches, isFor, toReadRecord } from './shared-records.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter;
-  /** Records of transactions that are open or were aborted, too. */
+  /** Also read records of open and aborted transactions. */
   readonly readsUncommitted: boolean;
   readonly onData: () => void;
-  /** The partition cannot be read from here on. */
+  /** Called when the partition can no longer be read. */
   readonly onError: (error: BarnabasError) => void;
 }
 
 const WINDOW_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 256 * 1024;
-/** Records kept beyond that are read again when they are sent. */
+/** Cache size. Records beyond it are reread when they are sent. */
 const MAX_KEPT = 10_000;
 
 export const SHARE_FETCH_LIMITS = {
@@ -59,10 +60,10 @@ export class PartitionReading {
     );
   }
 
-  /** Offers what was read, while there is room. */
+  /** Offers fetched records to the partition while it has capacity. */
   feed(nowMs: number, ordersByKey: boolean): void {
     if (this.#kept.size >= MAX_KEPT) {
-      // Some were accepted late, and never sent again.
+      // Evict records that were accepted late and therefore never resent.
       for (const offset of this.#kept.keys()) {
         if (this.partition.progress.isFinished(offset)) this.#kept.delete(offset);
       }
@@ -87,19 +88,19 @@ export class PartitionReading {
     }
   }
 
-  /** The record, if it is kept: once, since it is read again when it is delivered again. */
+  /** Removes and returns a cached record. A redelivery reads it from the log again. */
   take(offset: number): v1.ConsumedRecord | undefined {
     const record = this.#kept.get(offset);
     if (record !== undefined) this.#kept.delete(offset);
     return record;
   }
 
-  /** Until it is sent, or its time has come. */
+  /** Caches a record until it is sent or becomes due. */
   keep(record: v1.ConsumedRecord): void {
     this.#kept.set(record.offset, record);
   }
 
-  /** The partition stays as it is: another reading may go on with it. */
+  /** Leaves the partition's state intact, so that another reader can resume. */
   close(): void {
     this.#session.close();
   }

@@ -1,6 +1,6 @@
 /**
- * Reads single records again: those that are delivered again, whose time has come, or that are dead. Offsets near each
- * other are read in one go.
+ * Rereads individual records for redelivery, delayed delivery or dead-lettering. Nearby offsets are fetched in a single
+ * read.
  */
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchSubscription } from '@barnabas/client/internals';
@@ -15,11 +15,11 @@ export interface LookupPlace {
   readonly partition: number;
 }
 
-/** Offsets further apart are read on their own. */
+/** Offsets at least this far apart are read separately. */
 const NEAR = 200;
-/** For more than a few records in a row; else one batch is enough at a time. */
+/** Runs of more offsets than this use full-size fetches. Shorter runs fetch one batch at a time. */
 const MANY = 100;
-/** Reads under way at once. */
+/** Maximum number of concurrent reads. */
 const READS_AT_ONCE = 32;
 const WINDOW_BYTES = 16 * 1024 * 1024;
 /** Needs no isolation: the group has already read these records once, under its own isolation level. */
@@ -33,7 +33,7 @@ export class RecordLookup {
     this.#session = new FetchSession(router, { ...LIMITS, windowBytes: WINDOW_BYTES });
   }
 
-  /** By offset. One that is missing is gone from the log. Rejects when it cannot be known, or `close` is called. */
+  /** Returns the records by offset. Missing ones have been deleted from the log. Rejects on a read error or `close`. */
   async find(place: LookupPlace, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
     const sorted = [...offsets].sort((one, other) => one - other);
     const runs: number[][] = [];
@@ -88,7 +88,7 @@ export class RecordLookup {
         offsets.length > MANY ? LIMITS : { ...LIMITS, maxBytes: 1 },
       );
       await done.promise;
-      // The log may begin in the midst of them.
+      // The log start may fall within the run, so try each offset separately.
       if (isGone && offsets.length > 1) {
         return (await Promise.all(offsets.map((offset) => this.#run(place, [offset])))).flat();
       }

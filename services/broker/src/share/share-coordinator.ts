@@ -1,4 +1,7 @@
-/** The coordinator of share groups of a broker: their shard (share/core) on the partitions of __share_group_state that it leads. */
+/**
+ * The broker's share group coordinator. It runs a shard (share/core) for each partition of __share_group_state that the
+ * broker leads.
+ */
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { LogConfig } from '@barnabas/log';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
@@ -19,7 +22,7 @@ export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly sendDeadLetter: SendDeadLetter;
   readonly metrics: ShareMetrics;
   readonly whenSure: WhenSure;
-  /** Of a topic, as this broker knows it. */
+  /** Returns a topic's retention settings, as known to this broker. */
   readonly logConfig: (topic: string) => Pick<LogConfig, 'cleanupPolicy' | 'retentionMs' | 'retentionBytes'>;
 }
 

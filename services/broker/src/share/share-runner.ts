@@ -1,13 +1,13 @@
 /**
- * Runs one shard of share groups: its runtime, the partitions that its groups consume, and the consumers.
+ * Runs one share group shard: its runtime, the reads from the groups' partitions, and the consumers.
  *
- * Everything happens in turns: what was read is offered to the shard, locks that have ended are given up, and what is
- * ready is given out. A turn follows each event, and each time that the shard names. Records leave once everything
- * that their delivery rests on is committed: the log as it was loaded, the end of the record before it with its key,
- * and the deliveries of it that have failed. Most rest on nothing new, and wait for no disk.
- * Locks and consumers last as long as this broker leads, also while the log takes nothing (steady-writes.ts).
+ * Work happens in turns. A turn offers fetched records to the shard, releases expired locks and dispatches ready
+ * records. It runs after each event and at each time that the shard requests. A record is sent once all state that its
+ * delivery depends on is committed: the log as it was loaded, the completion of the previous record with its key, and
+ * its own failed deliveries. Most records depend on nothing new and wait for no disk write.
+ * Locks and consumers last for as long as this broker leads, even while the log rejects writes (steady-writes.ts).
  *
- * Owns: when the shard is asked, and what is read. Does not own: who gets what (share/core).
+ * Owns: when the shard is called, and what is read. Does not own: assigning records to consumers (share/core).
  * Protocol: docs/protocols/share-groups.md.
  */
 import { listOffsets } from '@barnabas/client';
@@ -66,7 +66,7 @@ export interface ShareRunnerOptions {
 
 /** A consumer's stream. */
 export interface ShareConsumer {
-  /** False: it takes no more until `unblocked`. */
+  /** Returns false if the stream accepts no more records until `unblocked` is called. */
   send(records: readonly v1.SharedRecord[]): boolean;
   end(error: BarnabasError): void;
 }
@@ -74,12 +74,12 @@ export interface ShareConsumer {
 const LONGEST_PAUSE_MS = 60_000;
 const RETRY_MS = 500;
 const TURN_EVERY_MS = 5;
-/** Records that each consumer has, in the mean. */
+/** Consumers count as busy when they hold more than this many records each, on average. */
 const MUCH_TO_DO = 10;
 const LIST_OFFSETS_MS = 10_000;
-/** Records whose time has come that are read at once. */
+/** Maximum number of due records to read at a time. */
 const DUE_AT_ONCE = 1_000;
-/** Delayed records are read again so long before their time: all that are due in `PREPARE_FOR_MS` at once. */
+/** Delayed records are reread this long before they are due, along with all others due within `PREPARE_FOR_MS`. */
 const PREPARE_MS = 1_000;
 const PREPARE_FOR_MS = 3_000;
 
@@ -89,13 +89,13 @@ export class ShareRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
   readonly #consumers = new Map<ShareMember, ShareConsumer>();
   readonly #readings = new Map<SharePartition, PartitionReading>();
-  /** No consumer wants them, and the end of their locks is not written down yet. */
+  /** Partitions with no subscribed consumer that still have locks whose release has not been persisted. */
   readonly #abandoned = new Set<SharePartition>();
   readonly #starting = new Set<string>();
   readonly #writes: SteadyWrites;
   readonly #lookup: RecordLookup;
   readonly #deadLetters: DeadLetters;
-  /** Of the log as this coordinator has read it. */
+  /** The log end offset when this coordinator finished loading. */
   #loadedEndOffset = 0;
   #isTurnDue = false;
   #turnedAtMs = -Infinity;
@@ -153,7 +153,7 @@ export class ShareRunner implements Runner {
 
   metadataChanged(changes: ImageChanges): void {
     this.#runtime.metadataChanged(changes);
-    // Dead letters of copied groups wait for the promotion of their topics.
+    // Dead letters of mirrored groups wait until their topics are promoted.
     const isPromoted = changes.changedTopics.some(
       ({ topic, previous }) => previous !== undefined && isMirror(previous) && !isMirror(topic),
     );
@@ -183,7 +183,7 @@ export class ShareRunner implements Runner {
     this.#consumers.clear();
   }
 
-  /** Rejects with what the shard refuses, and with what coordinator-runtime.ts says. */
+  /** Rejects with the shard's error, or with those described in coordinator-runtime.ts. */
   request<T>(decide: (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>): Promise<T> {
     return this.#runtime.committed(this.#runtime.decide(decide));
   }
@@ -209,9 +209,9 @@ export class ShareRunner implements Runner {
 
   leave(groupId: string, member: ShareMember, isBroken: boolean): void {
     if (!this.#consumers.delete(member)) return;
-    // What it has acknowledged comes before what it has not.
+    // Write the consumer's pending acknowledgements before releasing its other records.
     if (this.#writes.isPaused) this.#writes.retry();
-    // Where this cannot be written, its locks end by time.
+    // If this write fails, the consumer's locks simply expire.
     this.#writes.decide((shard, now) => shard.leave(groupId, member.memberId, isBroken, now));
     this.#follow(groupId);
   }
@@ -224,26 +224,26 @@ export class ShareRunner implements Runner {
     return refused;
   }
 
-  /** It wants so many records from now on. */
+  /** Sets the number of records that the consumer is requesting. */
   demand(member: ShareMember, records: number): void {
     member.demand = records;
     if (records > 0) this.#turnSoon(true);
   }
 
-  /** Its stream takes records again. */
+  /** Called when the consumer's stream accepts records again. */
   unblocked(member: ShareMember): void {
     member.isBlocked = false;
     this.#turnSoon();
   }
 
-  // --- what is read ---
+  // --- reading ---
 
   #followAll(): void {
     const groups = [...this.shard.groups()].filter(({ members }) => members.size > 0);
     for (const { groupId } of groups) this.#follow(groupId);
   }
 
-  /** Reads what the group's consumers want, and nothing else. */
+  /** Starts and stops readers to match the subscriptions of the group's consumers. */
   #follow(groupId: string): void {
     const group = this.shard.group(groupId);
     const wanted = group?.wanted() ?? new Set();
@@ -253,7 +253,7 @@ export class ShareRunner implements Runner {
       if (isWanted && reading.readsUncommitted === group?.settings.readsUncommitted) continue;
       this.#readings.delete(partition);
       reading.close();
-      // With another isolation it goes on where it was.
+      // If only the isolation level has changed, reading resumes from the same position.
       if (!isWanted) this.#abandoned.add(partition);
     }
     for (const partition of wanted) if (!this.#readings.has(partition)) this.#read(partition);
@@ -262,7 +262,10 @@ export class ShareRunner implements Runner {
     this.#turnSoon();
   }
 
-  /** A lock that is forgotten before its end is written down would let the next consumer repeat work, as if it were the first. */
+  /**
+   * Drops abandoned partitions once they have no locks. Dropping a lock before its release is persisted would make the
+   * next delivery look like the first.
+   */
   #forgetAbandoned(): void {
     for (const partition of this.#abandoned) {
       if (partition.acquired > 0) continue;
@@ -271,7 +274,7 @@ export class ShareRunner implements Runner {
     }
   }
 
-  /** The group has another isolation than what is read for it. */
+  /** Whether any of the group's readers uses a different isolation level than the group's current one. */
   #readsOtherwise(groupId: string): boolean {
     const wanted = this.shard.group(groupId)?.settings.readsUncommitted;
     return [...this.#readings.values()].some(
@@ -292,7 +295,7 @@ export class ShareRunner implements Runner {
     this.#abandoned.delete(partition);
   }
 
-  /** Records that retention has deleted are done with; anything else may pass. What consumers have stays theirs. */
+  /** Skips records that retention has deleted, and treats other errors as transient. Consumers keep their locks. */
   #readingFailed(reading: PartitionReading, error: BarnabasError): void {
     const { partition } = reading;
     if (this.#readings.get(partition) !== reading) return;
@@ -324,7 +327,7 @@ export class ShareRunner implements Runner {
     mend().then(again, again);
   }
 
-  /** Finds out where the group begins in partitions that it has not consumed yet. */
+  /** Determines the group's start offsets in partitions that it has not consumed yet. */
   #startPartitions(group: ShareGroup): void {
     const { groupId } = group;
     const unstarted = group.unstarted(this.options.image());
@@ -361,7 +364,7 @@ export class ShareRunner implements Runner {
     return Math.max(0, this.options.clock.now() - ageMs);
   }
 
-  /** The same; the end of a log that has no record of that time or a later one. */
+  /** Like `#endsOf`, but returns the log end if there is no record at or after the timestamp. */
   async #startsOf(partitions: readonly SharePartition[], spec: LogPlace): Promise<number[]> {
     const offsets = await this.#endsOf(partitions, spec);
     const without = partitions.filter((_, index) => (offsets[index] ?? -1) < 0);
@@ -369,7 +372,7 @@ export class ShareRunner implements Runner {
     return partitions.map((partition, index) => ends.get(partition) ?? offsets[index] ?? 0);
   }
 
-  /** Where the logs begin or end, or the first record of a time is; -1 where there is none. */
+  /** Looks up each log's start, end, or first offset for a timestamp. Returns -1 if there is no such offset. */
   async #endsOf(partitions: readonly SharePartition[], spec: LogPlace): Promise<number[]> {
     if (partitions.length === 0) return [];
     const { topics } = this.options.image();
@@ -387,8 +390,8 @@ export class ShareRunner implements Runner {
   // --- turns ---
 
   /**
-   * At once, unless consumers have much to do: then whatever happens within a few milliseconds shares a turn, and each of
-   * them gets more records with one message.
+   * Schedules a turn. It runs immediately unless consumers are busy. In that case events within a few milliseconds
+   * share a turn, so that each consumer gets more records per message.
    */
   #turnSoon(isUrgent = false): void {
     if (this.#isTurnDue) return;
@@ -453,15 +456,15 @@ export class ShareRunner implements Runner {
   #deliverAfter(endOffset: number, delivery: Delivery): void {
     if (delivery.entries.length === 0) return;
     this.#deliver(delivery, endOffset).catch((error: unknown) => {
-      // What it has not got is given to others, and its client opens another stream.
+      // The undelivered records go to other consumers, and the client opens a new stream.
       this.#consumers.get(delivery.member)?.end(toBarnabasError(error));
     });
   }
 
-  /** `endOffset`: up to there the log must be committed before. */
+  /** Sends the records once the coordinator's log is committed up to `endOffset`. */
   async #deliver({ member, partition, entries }: Delivery, endOffset: number): Promise<void> {
     const { metrics } = this.options;
-    // The entries may change hands meanwhile.
+    // Snapshot the delivery counts, because the entries may be reassigned during the wait.
     const counts = new Map(entries.map(({ offset, deliveries }) => [offset, deliveries]));
     const reading = this.#readings.get(partition);
     const records = new Map<number, v1.ConsumedRecord>();
@@ -483,7 +486,7 @@ export class ShareRunner implements Runner {
     }
     const consumer = this.#consumers.get(member);
     if (consumer === undefined || records.size === 0) return;
-    // Locks begin when the records leave; what is not this consumer's any more stays here.
+    // Locks start when the records are sent. Records that this consumer no longer holds are skipped.
     const { recordLockDurationMs } = this.shard.group(partition.place.groupId)?.settings ?? { recordLockDurationMs: 0 };
     const lockedUntilMs = this.options.clock.monotonic() + recordLockDurationMs;
     const shared = entries.flatMap((entry): v1.SharedRecord[] => {
@@ -498,7 +501,7 @@ export class ShareRunner implements Runner {
     if (!consumer.send(shared)) member.isBlocked = true;
   }
 
-  /** What cannot be read now is read when its time has come. */
+  /** Prefetches delayed records. Any that cannot be read now are read when they are due. */
   #prepare(reading: PartitionReading, now: Now): void {
     const { partition } = reading;
     if (partition.firstUnpreparedMs - PREPARE_MS > now.wallMs) return;
@@ -512,7 +515,7 @@ export class ShareRunner implements Runner {
     );
   }
 
-  /** Makes ready what is due. */
+  /** Makes due records ready. */
   #readDue(reading: PartitionReading, now: Now): void {
     const { partition } = reading;
     const offsets = partition.takeDue(now.wallMs, DUE_AT_ONCE);
@@ -529,7 +532,7 @@ export class ShareRunner implements Runner {
     const { readOffset } = partition;
     this.#lookup.find(this.#lookupPlace(partition), missing).then(
       (found) => {
-        // It may have been closed, and read from the start again.
+        // The partition may have been closed and restarted from its start offset in the meantime.
         if (partition.readOffset >= readOffset) this.#offerDue(reading, [...found.values()], missing);
         this.#turnSoon();
       },
@@ -560,7 +563,7 @@ export class ShareRunner implements Runner {
     const now = nowOf(this.options.clock);
     const at = this.#dueAt(now);
     this.#timer?.cancel();
-    // A turn follows when the log is asked again.
+    // A turn will follow when the paused writes are retried.
     const isPaused = at <= now.monotonicMs && this.#writes.isPaused;
     this.#timer =
       at === Infinity || isPaused
@@ -575,7 +578,7 @@ export class ShareRunner implements Runner {
   }
 
   #written(records: readonly ShareRecord[]): void {
-    // What waited for these records, behind them in their keys' order, may be ready now.
+    // Later records with the same keys may now be ready.
     this.#turnSoon();
     for (const { type, groupId } of records)
       if (type === 'group' && this.#readsOtherwise(groupId)) this.#follow(groupId);

@@ -1,8 +1,8 @@
 /**
- * barnabas.v1.ShareService for the share groups that this broker coordinates. Calls arrive here when a node has passed
- * them on (RoutedShares of @barnabas/subscribe).
+ * barnabas.v1.ShareService for the share groups that this broker coordinates. Nodes forward calls here through
+ * RoutedShares in @barnabas/subscribe.
  *
- * Errors travel in the answers: those of share/core, coordinator-runtime.ts and coordinator.ts.
+ * Errors are returned in the response body: those of share/core, coordinator-runtime.ts and coordinator.ts.
  */
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';

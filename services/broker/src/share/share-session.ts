@@ -2,7 +2,7 @@
  * One consumer's stream at the coordinator of its share group.
  *
  *   start --> joining --started--> consuming --client closed, stream broken, coordinator gone--> over
- * However it ends, the consumer leaves: what it has not acknowledged is given to others.
+ * However the stream ends, the consumer leaves the group and its unacknowledged records go to other consumers.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Random } from '@barnabas/common';
@@ -38,12 +38,12 @@ export class ShareSession implements ShareConsumer {
   #isStarted = false;
   #isOver = false;
   #running: Running | undefined;
-  /** Acknowledgements that are not answered. */
+  /** Number of acknowledgements that have had no response yet. */
   #open = 0;
   #hasClientEnded = false;
   #isFull = false;
   readonly #memberId: string;
-  /** Records of any partitions, for the next message. */
+  /** Records buffered for the next message, from any partitions. */
   readonly #outgoing: TurnBuffer<v1.SharedRecord>;
 
   constructor(
@@ -86,7 +86,7 @@ export class ShareSession implements ShareConsumer {
     this.stream.end(error);
   }
 
-  // --- from the client; what is thrown ends the stream ---
+  // --- from the client; an exception ends the stream ---
 
   #received({ request }: v1.ShareConsumeRequest): void {
     if (request?.$case === 'start' && !this.#isJoining) {
@@ -132,7 +132,7 @@ export class ShareSession implements ShareConsumer {
     this.#endIfDone();
   }
 
-  /** Of topics that are there. */
+  /** Resolves partitions by topic id. Unknown topics are ignored. */
   #placesOf(all: readonly v1.TopicPartitions[]): ReadonlyMap<string, ReadonlySet<number>> {
     const { topics } = this.parts.coordinator.image;
     return new Map(
@@ -173,7 +173,7 @@ export class ShareSession implements ShareConsumer {
     this.end(toBarnabasError(error));
   }
 
-  /** The client has closed, and everything that it has said is answered. */
+  /** Ends the stream once the client has closed its side and all of its requests have had a response. */
   #endIfDone(): void {
     const isJoining = this.#isJoining && this.#running === undefined;
     if (this.#hasClientEnded && this.#open === 0 && !isJoining) this.end(undefined);

@@ -1,26 +1,26 @@
-/** Records of the log as share groups use them: what consumers are sent, and what the shard needs to know. */
+/** Converts log records into the forms that share groups use: records for consumers, and metadata for the shard. */
 import { murmur2, toPositive } from '@barnabas/client';
 import { DELIVER_AT_HEADER, consumedRecords } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ReadRecord } from './core/index.js';
 
-/** From when on a record may not be delivered: milliseconds since 1970, as text, as in DELIVER_AT_HEADER. */
+/** The time from which a record must not be delivered: Unix milliseconds as text, as in DELIVER_AT_HEADER. */
 export const EXPIRES_AT_HEADER = 'barnabas.expires.at.ms';
 
-/** Of a dead letter that was sent back: the only group that it is for. */
+/** On a redriven dead letter: the only group that receives it. */
 const GROUP_HEADER = 'barnabas.group.id';
-/** Of a record that was written again to outlive retention: deliveries before. */
+/** On a record that was rewritten to outlive retention: its earlier delivery count. */
 const DELIVERIES_HEADER = 'barnabas.delivery.count';
 
 export interface WantedOf {
   readonly topic: string;
   readonly partition: number;
   readonly from: number;
-  /** Exclusive; default all. */
+  /** Exclusive. Unbounded by default. */
   readonly until?: number;
 }
 
-/** Those from an offset on, in order. */
+/** Decodes the records in the requested offset range, in order. */
 export function decodeBatches(
   { topic, partition, from, until = Infinity }: WantedOf,
   batches: Buffer,
@@ -49,7 +49,7 @@ export function toReadRecord(
   };
 }
 
-/** A record that its group has not done with, for that group alone, as it is written again. */
+/** Builds the copy of an unfinished record that is rewritten to its topic, addressed only to its group. */
 export function toWaiting(
   record: v1.ConsumedRecord,
   { groupId, dueMs, deliveries }: { readonly groupId: string; readonly dueMs: number; readonly deliveries: number },
@@ -64,7 +64,7 @@ export function toWaiting(
   return { ...record, headers: [...kept, ...headers] };
 }
 
-/** What is no time, or count, says nothing: a record is not to be lost for it. */
+/** Parses a time or count header. An invalid value is ignored, so that it cannot cause the record to be lost. */
 function timeIn(headers: readonly v1.Header[], name: string): number | undefined {
   if (headers.length === 0) return undefined;
   const value = headers.find(({ key }) => key === name)?.value;

@@ -1,6 +1,6 @@
 /**
- * The end of a transaction at its parts: a marker in each partition that is led here, and the offsets of each
- * group that is coordinated here. What a part knows already it says again.
+ * Completes a transaction on this broker's participants. It writes a marker to each partition led here, and commits or
+ * aborts the offsets of each group coordinated here. A repeated request gets the same response.
  */
 import { InvariantError, deferred } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
@@ -19,7 +19,7 @@ export interface PartsHere {
   readonly gate: Pick<TransactionGate, 'keep' | 'isKept'> | undefined;
 }
 
-/** How long in-sync replicas may take. */
+/** How long to wait for the in-sync replicas. */
 const TIMEOUT_MS = 10_000;
 
 export async function endParts(request: internal.EndPartsRequest, here: PartsHere): Promise<internal.EndPartsResponse> {
@@ -51,13 +51,13 @@ export async function endParts(request: internal.EndPartsRequest, here: PartsHer
   return { failures, kept, keptGroups };
 }
 
-/** As endPartition. */
+/** Like endPartition, for a group. */
 async function endGroup(request: internal.EndPartsRequest, groupId: string, { groups }: PartsHere): Promise<boolean> {
   const runner = await groups.runnerFor(groupId);
   return runner.request((shard, now) => shard.endTransaction(groupId, request, now));
 }
 
-/** Resolves with whether the producer goes on there without asking. */
+/** Resolves with whether the producer may keep writing to the partition without verification. */
 async function endPartition(
   request: internal.EndPartsRequest,
   topicId: string,
@@ -68,25 +68,25 @@ async function endPartition(
   if (partition === undefined) {
     throw new BarnabasError('NOT_LEADER_OR_FOLLOWER', `this broker has no replica of ${topicId}-${number}`);
   }
-  // It follows another cluster by now, whose log says how the transaction ended; or its records are cut off.
+  // The partition now mirrors another cluster. Either that log has the outcome, or the records were truncated.
   if (partition.isMirror) return false;
   const { producerId, producerEpoch, keepsPartitions } = request;
-  // One that it has left alone would only have to be told again.
+  // Do not keep a partition that the transaction did not write to: it would only need another marker.
   const isOpenAt = (epoch: number) => driver.openedLog(partition)?.isInTransaction(producerId, epoch) === true;
   const isInUse = isOpenAt(producerEpoch - 1);
   await writeMarker(driver, partition, clock, request, () => {
     if (keepsPartitions && isInUse) gate?.keep(partition, request);
   });
-  // What the last leader had kept may have been used already. Otherwise:
-  //   1. B1 keeps a producer's partition, and takes the first batch of its next transaction.
-  //   2. B1 and the coordinator die before there is a record that the partition was kept.
-  //   3. The next coordinator tells B2 of the end again, notes nothing, and never ends the transaction that is open.
+  // The producer may already have written to a partition that the previous leader kept. Otherwise:
+  //   1. B1 keeps a producer's partition and accepts the first batch of its next transaction.
+  //   2. B1 and the coordinator die before any record says that the partition was kept.
+  //   3. The new coordinator repeats the outcome to B2, records nothing, and never ends the open transaction.
   return gate?.isKept(partition, request) === true || isOpenAt(producerEpoch);
 }
 
 export type Marker = Pick<internal.EndPartsRequest, 'producerId' | 'producerEpoch' | 'committed' | 'coordinatorEpoch'>;
 
-/** Resolves when the marker is on the disks of all in-sync replicas; `appended` is called when the leader's log has it. */
+/** Resolves once the marker is on disk on all in-sync replicas. Calls `appended` once it is in the leader's log. */
 export async function writeMarker(
   driver: ReplicaDriver,
   partition: ReplicaPartition,
@@ -96,7 +96,7 @@ export async function writeMarker(
 ): Promise<void> {
   const refusal = partition.refusal();
   if (refusal !== undefined) throw refusal;
-  // One that is being opened would keep the marker waiting, and with it the other parts.
+  // A log that is still opening would delay the marker, and with it the other participants.
   if (partition.log.kind !== 'online') await driver.openLog(partition);
   const outcome = committed ? 'commit' : 'abort';
   const timestamp = clock.now();

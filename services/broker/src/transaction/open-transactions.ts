@@ -1,9 +1,10 @@
 /**
- * The time-out of transactions that only leaders know: of partitions, and of groups' offsets. Their logs say what is
- * open, also after a change of leader; the coordinators say how long it may be, and abort what is over: they alone raise epochs.
+ * Enforces the timeout of transactions that only the leaders of partitions and of groups' offsets know about. The
+ * leaders' logs show which transactions are open, even after a failover. The coordinators know the timeouts and abort
+ * expired transactions, because only they can bump epochs.
  *
- * A leader asks the coordinators once a transaction has been open for a while, and again when its time-out may have
- * passed. It asks ever more rarely for a transaction that no coordinator knows: an operator has to end that.
+ * A leader asks the coordinators once a transaction has been open for a while, and again when its timeout may have
+ * expired. If no coordinator knows the transaction, the leader backs off, and an operator has to abort it.
  * Protocol: docs/protocols/transactions.md, section 2.
  */
 import { callLeaders } from '@barnabas/client/internals';
@@ -33,7 +34,7 @@ const ASK_TIMEOUT_MS = 5_000;
 interface Open {
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** In monotonic milliseconds, as the next one. */
+  /** In monotonic milliseconds, as is `askAtMs`. */
   readonly sinceMs: number;
   askAtMs: number;
 }
@@ -79,7 +80,7 @@ export class OpenTransactions {
     }
   }
 
-  /** Follows what the logs say that are led here. */
+  /** Refreshes the set of open transactions from the logs that this broker leads. */
   #look(): void {
     const { driver, groups, clock } = this.options;
     const sinceMs = clock.monotonic();
@@ -89,7 +90,7 @@ export class OpenTransactions {
       open.set(key, known ?? { producerId, producerEpoch, sinceMs, askAtMs: sinceMs + CHECK_MS });
     };
     for (const partition of driver.partitions()) {
-      // The producers of a mirror are those of another cluster.
+      // A mirror's producers belong to another cluster.
       if (partition.isMirror || partition.refusal() !== undefined) continue;
       const { topicId, partition: number } = partition;
       for (const one of driver.openedLog(partition)?.openTransactions() ?? []) {
@@ -103,7 +104,9 @@ export class OpenTransactions {
     this.#open = open;
   }
 
-  /** How many ms longer transactions may stay open, by producer id; those that no coordinator knows are missing. */
+  /**
+   * Returns the milliseconds left until timeout, by producer id. Transactions that no coordinator knows are omitted.
+   */
   async #ask(due: readonly Open[], now: number): Promise<ReadonlyMap<number, number>> {
     const { router, image } = this.options;
     const partitions = image().topics.named(TRANSACTION_STATE_TOPIC)?.partitions ?? [];

@@ -1,6 +1,6 @@
 /**
- * How a coordinator tells the parts of a transaction that it has ended: each partition at its leader, each
- * group at its coordinator, one request for each broker. Parts of topics that have been deleted are done.
+ * Sends a transaction's outcome to its participants: to each partition's leader and each group's coordinator, with one
+ * request per broker. Partitions of deleted topics count as done.
  */
 import { callLeaders } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
@@ -10,17 +10,17 @@ import type { v1 } from '@barnabas/protocol';
 import type { Ending, KeptParts } from './core/index.js';
 
 export interface ToldParts extends KeptParts {
-  /** What is left to be told; undefined: nothing. */
+  /** The participants that still have to be notified, or undefined if there are none. */
   readonly left: Ending | undefined;
 }
 
-/** Does not reject. */
+/** Never rejects. */
 export type TellParts = (ending: Ending, coordinatorEpoch: number) => Promise<ToldParts>;
 
 export interface ParticipantsOptions {
   readonly router: ClusterRouter;
   readonly image: () => MetadataImage;
-  /** For one round. */
+  /** Timeout for one round of requests. */
   readonly timeoutMs: number;
 }
 
@@ -28,7 +28,7 @@ interface Part {
   readonly topic: string;
   readonly partition: number;
   readonly topicId: string;
-  /** Of a group; undefined for a partition. */
+  /** Set for a group, and undefined for a partition. */
   readonly groupId: string | undefined;
 }
 
@@ -74,7 +74,7 @@ export function tellPartsOver({ router, image, timeoutMs }: ParticipantsOptions)
 function partsOf({ partitions, groups }: Ending, image: MetadataImage): Part[] {
   const parts: Part[] = [];
   for (const { topicId, partitions: numbers } of partitions) {
-    // It was there when the transaction began to write to it.
+    // The topic existed when the transaction first wrote to it, so if it is missing it was deleted.
     const topic = image.topics.withId(topicId)?.name;
     if (topic === undefined) continue;
     for (const partition of numbers) parts.push({ topic, partition, topicId, groupId: undefined });

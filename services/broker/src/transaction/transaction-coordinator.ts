@@ -1,9 +1,9 @@
 /**
- * The transaction coordinator of a broker: the shard of transactions (transaction/core) on the partitions of
- * __transaction_state that it leads (coordinator/coordinator.ts).
+ * The broker's transaction coordinator. It runs a transaction shard (transaction/core) for each partition of
+ * __transaction_state that the broker leads (coordinator/coordinator.ts).
  *
- * Serves nothing while the cluster's transaction.version is 0: a broker of an earlier release would take what
- * transactions write for something else. UNSUPPORTED_VERSION then.
+ * Requests fail with UNSUPPORTED_VERSION while the cluster's transaction.version is 0, because brokers of an earlier
+ * release would misinterpret transactional data.
  */
 import {
   DIRECT_TRANSACTION_VERSION,
@@ -59,7 +59,7 @@ export class TransactionCoordinator extends Coordinator<TransactionRunner> {
   protected tookToLoad(): void {}
 }
 
-/** Throws UNSUPPORTED_VERSION: an earlier release would let a prepared transaction time out. */
+/** Throws UNSUPPORTED_VERSION if transaction.version is too low. Earlier releases time out prepared transactions. */
 export function checkPreparedVersion(features: ReadonlyMap<string, number>): void {
   if ((features.get(TRANSACTION_VERSION) ?? 0) >= PREPARED_TRANSACTION_VERSION) return;
   throw new BarnabasError(
@@ -68,12 +68,12 @@ export function checkPreparedVersion(features: ReadonlyMap<string, number>): voi
   );
 }
 
-/** An earlier release would not tell the leaders concerned of a higher epoch. */
+/** Version-gated because an earlier release would not notify the affected leaders of a higher epoch. */
 export function mayCommitDirectly(features: ReadonlyMap<string, number>): boolean {
   return (features.get(TRANSACTION_VERSION) ?? 0) >= DIRECT_TRANSACTION_VERSION;
 }
 
-/** An earlier release refuses the markers of producers, and aborts nothing that only leaders know. */
+/** Version-gated because an earlier release rejects producers' markers and never aborts leader-only transactions. */
 export function leadersMayCommit(features: ReadonlyMap<string, number>): boolean {
   return (features.get(TRANSACTION_VERSION) ?? 0) >= LEADER_COMMIT_TRANSACTION_VERSION;
 }

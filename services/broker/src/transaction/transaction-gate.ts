@@ -1,15 +1,16 @@
 /**
- * The way of transactional batches to their partition. The first of a transaction in a partition waits here
- * until the coordinator has verified the producer and added the partition (KIP-890); those behind it wait
- * in line. What is late, of a transaction that has ended, is refused by the coordinator here, or by the log,
- * whose marker has raised the producer's epoch.
+ * Verifies transactional batches before they are appended. A transaction's first batch for a partition waits here until
+ * the coordinator has verified the producer and added the partition (KIP-890), and later batches queue after it. A
+ * delayed batch from a finished transaction is rejected either by the coordinator or by the log, where the marker has
+ * bumped the producer's epoch.
  *
- * A batch without the transactional flag is a whole transaction, which commits as it is appended. Its producer is
- * verified the same way, and then not again for an hour: the coordinator has noted where it may write, and whatever
- * raises its epoch is told there by a marker. The same holds for transactions of several batches whose producer registers
- * their partitions; it commits them here by a marker of its own, or everywhere at the coordinator.
+ * A batch without the transactional flag is a complete transaction that commits when it is appended. Its producer is
+ * verified in the same way, and the result is cached for an hour: the coordinator has recorded where the producer may
+ * write, and sends a marker there whenever it bumps the epoch. The same applies to multi-batch transactions whose
+ * producer registers its partitions. That producer commits either here, with its own marker, or for all partitions
+ * through the coordinator.
  *
- * Partitions that join in one turn of the event loop join by one request.
+ * Partitions that join a transaction in the same event loop turn share one request.
  */
 import { callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
@@ -42,9 +43,9 @@ interface Joining {
   readonly done: Deferred<void>;
 }
 
-/** Longest wait for the coordinator; a producer that gets REQUEST_TIMED_OUT or the like tries again. */
+/** Maximum wait for the coordinator. The producer retries after REQUEST_TIMED_OUT and similar errors. */
 const VERIFY_MS = 20_000;
-/** A producer that need not ask for each transaction is verified again after this. */
+/** How long verification is cached for a producer that is not verified per transaction. */
 const VERIFIED_FOR_MS = 3_600_000;
 
 type Producer = Pick<internal.AddToTransactionRequest, 'transactionalId' | 'producerId' | 'producerEpoch'>;
@@ -64,7 +65,7 @@ export class TransactionGate {
   produce(transactionalId: string, partition: ReplicaPartition, input: Input, registers = false): void {
     const { driver, clock } = this.options;
     const header = headerOf(input.batches);
-    // What has no producer is for the log to judge.
+    // Batches without a producer id are left to the log to validate.
     if (header === undefined || header.producerId === -1) {
       driver.produce(partition, input);
       return;
@@ -130,17 +131,17 @@ export class TransactionGate {
     return new BarnabasError('INVALID_REQUEST', 'without the transactional flag a transaction is a single batch');
   }
 
-  /** Its transaction has ended here, and the coordinator notes that it goes on with this epoch. */
+  /** Marks the producer as verified in this epoch after its transaction has ended. The coordinator records that too. */
   keep(partition: ReplicaPartition, producer: ProducerInEpoch): void {
     this.#verified.add(partition, producer);
   }
 
-  /** The producer may write to the partition without asking. */
+  /** Whether the producer may write to the partition without verification. */
   isKept(partition: ReplicaPartition, producer: ProducerInEpoch): boolean {
     return this.#verified.has(partition, producer);
   }
 
-  /** Verifies the producer, and adds a partition or a group to its transaction. Rejects with what the coordinator refuses. */
+  /** Verifies the producer and adds a partition or group to its transaction. Rejects with the coordinator's error. */
   join(
     of: Producer,
     what: {
@@ -149,7 +150,7 @@ export class TransactionGate {
       readonly timeoutMs: number;
       /** See AddToTransactionRequest. */
       readonly direct?: boolean;
-      /** The same. */
+      /** See AddToTransactionRequest. */
       readonly registers?: boolean;
     },
   ): Promise<void> {
@@ -187,12 +188,12 @@ export class TransactionGate {
   }
 }
 
-/** Of the first batch; undefined where there is none. */
+/** Returns the header of the first batch, or undefined if there is none. */
 function headerOf(batches: Uint8Array): BatchHeader | undefined {
   try {
     return readBatchHeader(batches as Buffer);
   } catch {
-    // The log says what is wrong.
+    // The log will report the malformed batch.
     return undefined;
   }
 }

@@ -1,13 +1,12 @@
 /**
- * One shard of transactional ids: a coordinator shard, and the parts of decided transactions that are still
- * to be told.
+ * Runs one transaction shard, and notifies the participants of its decided transactions.
  *
- * A transaction's outcome is told only once the record that decides it is committed, and told again until
- * every part has answered; then the id is free for the next one. So a coordinator that takes over tells the
- * same, and no part waits for ever.
+ * An outcome is sent only after the record that decides it is committed, and is resent until every participant has
+ * responded. Only then can the id start its next transaction. A coordinator that takes over therefore sends the same
+ * outcome, and no participant waits forever.
  *
- * Owns: when parts are told, and which requests wait for that. Does not own: what is decided
- * (transaction/core), how parts are reached (participants.ts).
+ * Owns: when participants are notified, and which requests wait for that. Does not own: decisions (transaction/core) or
+ * the calls to participants (participants.ts).
  * Protocol: docs/protocols/transactions.md, section 3.
  */
 import { deferred, growingPauseMs } from '@barnabas/common';
@@ -56,14 +55,14 @@ export interface TransactionRunnerOptions {
 
 /** The shard is called at least this often. */
 const LONGEST_PAUSE_MS = 10_000;
-/** Before parts that have not answered are told again. */
+/** Backoff before retrying participants that have not responded. */
 const PAUSE = { minMs: 50, maxMs: 5_000 };
-/** How long an end waits for its parts, so that who reads after it finds what it has written. */
+/** How long EndTransaction waits for the participants, so that a subsequent read sees the transaction's writes. */
 const SETTLE_MS = 1_000;
 
 export class TransactionRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<TransactionShard, TransactionRecord>;
-  /** Transactional ids whose parts are being told, and what waits for the end of that. */
+  /** Transactional ids whose participants are being notified, each with a promise for the completion. */
   readonly #endings = new Map<string, Deferred<void>>();
 
   constructor(private readonly options: TransactionRunnerOptions) {
@@ -79,7 +78,7 @@ export class TransactionRunner implements Runner {
     return this.options.shard.size;
   }
 
-  /** Transactions that are decided and not told everywhere. */
+  /** Number of decided transactions whose participants have not all been notified. */
   get ending(): number {
     return this.#endings.size;
   }
@@ -111,7 +110,7 @@ export class TransactionRunner implements Runner {
     return this.#runtime.committed(this.#runtime.decide(decide));
   }
 
-  /** Begins a producer, once the transaction of the one before it has ended. */
+  /** Initializes a producer, after the previous producer's transaction has completed. */
   async init(request: InitRequest, timeoutMs: number): Promise<ProducerIdentity> {
     const { clock, nextProducerId } = this.options;
     const deadline = clock.monotonic() + timeoutMs;
@@ -129,7 +128,7 @@ export class TransactionRunner implements Runner {
     }
   }
 
-  /** Decides, and gives the parts a moment to hear of it. */
+  /** Decides the outcome, then waits briefly for the participants to be notified. */
   async end(request: EndRequest): Promise<ProducerIdentity & { readonly isTold: boolean }> {
     const next = await this.request((shard, now) => shard.end(request, now));
     return { ...next, isTold: await this.#settled(request.transactionalId, SETTLE_MS) };
@@ -142,7 +141,7 @@ export class TransactionRunner implements Runner {
     return committed;
   }
 
-  /** Whether every part of what was decided has been told, after a while at most. */
+  /** Waits up to `timeoutMs` for all participants to be notified, and returns whether they were. */
   async #settled(transactionalId: string, timeoutMs: number): Promise<boolean> {
     const ending = this.#endings.get(transactionalId);
     if (ending === undefined) return true;
@@ -181,7 +180,7 @@ export class TransactionRunner implements Runner {
       });
   }
 
-  /** Rejects when the shard is stopped: then another coordinator tells the rest. */
+  /** Rejects if the shard is stopped. The next coordinator then notifies the remaining participants. */
   async #tell(ending: Ending, endOffset: number): Promise<void> {
     const { tellParts, leaderEpoch } = this.options;
     await this.#whenCommitted(endOffset);
@@ -204,7 +203,7 @@ export class TransactionRunner implements Runner {
       try {
         return await this.#runtime.committed({ kind: 'answer', response: undefined, endOffset, wrote: true });
       } catch (error) {
-        // Late is not lost: it may be committed yet.
+        // The record may still be committed after a timeout, so keep waiting.
         if (this.#runtime.stopped !== undefined || !(error instanceof BarnabasError)) throw error;
         await this.#pause(attempt);
       }

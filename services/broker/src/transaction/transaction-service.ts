@@ -1,8 +1,8 @@
 /**
- * barnabas.v1.TransactionService of a broker, for the transactional ids that it coordinates, and what brokers
- * say to each other of transactions (TransactionParticipantService).
+ * The broker's barnabas.v1.TransactionService, for the transactional ids that it coordinates, and the inter-broker
+ * TransactionParticipantService.
  *
- * Errors travel in the answers: those of transaction/core, coordinator-runtime.ts and coordinator.ts;
+ * Errors are returned in the response body: those of transaction/core, coordinator-runtime.ts and coordinator.ts, and
  * UNSUPPORTED_VERSION while transaction.version is 0.
  */
 import { InvariantError } from '@barnabas/common';
@@ -24,7 +24,7 @@ import { checkPreparedVersion, leadersMayCommit, mayCommitDirectly } from './tra
 import type { TransactionCoordinator } from './transaction-coordinator.js';
 import type { TransactionGate } from './transaction-gate.js';
 
-/** What the calls need; there is none before the broker has opened its logs, nor once it stops. */
+/** The handlers' dependencies. Available from when the broker has opened its logs until it stops. */
 export interface Transactions {
   readonly coordinator: TransactionCoordinator;
   readonly groups: GroupCoordinator;
@@ -34,7 +34,7 @@ export interface Transactions {
   readonly gate: TransactionGate | undefined;
 }
 
-/** How long InitTransactions waits for the transaction before it to end. */
+/** How long InitTransactions waits for the previous transaction to complete. */
 const INIT_WAIT_MS = 10_000;
 const MAX_PARTITIONS = 10_000;
 
@@ -95,7 +95,7 @@ export function transactionServices(
 
 const NO_PRODUCER: ProducerIdentity = { producerId: -1, producerEpoch: -1 };
 
-/** What is refused travels in the answer; a broken invariant is no answer. */
+/** Returns errors in the response body. Invariant violations are rethrown. */
 async function refusable<T extends object>(
   refused: T,
   answer: () => Promise<T & { readonly error: ErrorMessage | undefined }>,
@@ -135,12 +135,12 @@ async function end(
   return { ...usable(next), error: undefined, isTold };
 }
 
-/** The last epoch of a producer id writes nothing: another id is needed. */
+/** The maximum epoch cannot be used to write, so the producer needs a new id. */
 function usable({ producerId, producerEpoch }: ProducerIdentity): ProducerIdentity {
   return { producerId, producerEpoch: producerEpoch >= USED_UP_EPOCH ? -1 : producerEpoch };
 }
 
-/** A shard that cannot decide now is asked again: what it says nothing of is not over. */
+/** A shard that is unavailable is skipped. Its transactions are missing from the response, so the leader asks again. */
 async function expire(
   { open }: internal.ExpireTransactionsRequest,
   { coordinator }: Transactions,
@@ -264,7 +264,7 @@ async function abort(
   return { error: undefined };
 }
 
-/** The numbers are the same. */
+/** The two enums have the same numeric values. */
 function toState(state: internal.TransactionState): v1.TransactionState {
   return state as number as v1.TransactionState;
 }

@@ -1,6 +1,5 @@
 /**
- * A partition as one string, so that sets and maps of partitions are sets and maps of strings, and
- * the way between those and the lists in records.
+ * Encodes a partition as a string for use in sets and maps, and converts to and from the partition lists in records.
  */
 import { assert } from '@barnabas/common';
 import type { internal } from '@barnabas/protocol';
@@ -23,14 +22,14 @@ export function parsePartitionKey(key: PartitionKey): TopicPartitionId {
   return { topicId: key.slice(0, at), partition: Number(key.slice(at + 1)) };
 }
 
-/** By topic id, then by partition. */
+/** Orders by topic id, then by partition. */
 export function comparePartitionKeys(one: PartitionKey, other: PartitionKey): number {
   const [a, b] = [parsePartitionKey(one), parsePartitionKey(other)];
   if (a.topicId !== b.topicId) return a.topicId < b.topicId ? -1 : 1;
   return a.partition - b.partition;
 }
 
-/** Partitions with the member epoch at which each was given to its owner. */
+/** Partitions, each with the member epoch at which it was assigned to its owner. */
 export type OwnedPartitions = ReadonlyMap<PartitionKey, number>;
 
 export function toTopicPartitions(keys: Iterable<PartitionKey>): internal.GroupTopicPartitions[] {
@@ -41,7 +40,7 @@ export function toOwnedTopicPartitions(owned: OwnedPartitions): internal.GroupTo
   return grouped(owned.keys(), (key) => owned.get(key));
 }
 
-/** What lists of records say, worked out once: a record is planned with, and replayed as it is. */
+/** Caches the conversions, because the same record object is used first for planning and then for replay. */
 const setsOf = new WeakMap<readonly internal.GroupTopicPartitions[], ReadonlySet<PartitionKey>>();
 const ownedOf = new WeakMap<readonly internal.GroupTopicPartitions[], OwnedPartitions>();
 

@@ -1,10 +1,10 @@
 /**
- * The only way a group changes: one record. Used for planning, for replay after an append and for
- * loading, so that the three cannot disagree. Pure.
+ * Applies one record to a group, which is the only way a group changes. This pure function is used for planning, for
+ * replay after an append, and for loading, so the three cannot disagree.
  *
- * A log may be compacted: of a fact that changed, only the last record is left. Records may therefore
- * speak of a member or a target whose other records are gone, and a tombstone of what never was. What
- * stands at the end is the same (docs/protocols/groups.md, section 3).
+ * Compaction keeps only the last record for each key. A record may therefore refer to a member or target whose other
+ * records are gone, and a tombstone may have nothing to delete. The final state is the same (docs/protocols/groups.md,
+ * section 3).
  */
 import { unreachable } from '@barnabas/common';
 import { fromOwnedTopicPartitions, fromTopicPartitions, partitionKey } from '../../coordinator/core/partition-key.js';
@@ -123,7 +123,7 @@ function ownedBy(member: MemberImage): readonly OwnedPartitions[] {
   return [member.assigned, member.pendingRevocation];
 }
 
-/** A member of whom no record has told anything. */
+/** The initial state of a member before any of its records are applied. */
 function unassigned(id: string): MemberImage {
   return {
     id,
@@ -147,12 +147,12 @@ function unassigned(id: string): MemberImage {
   };
 }
 
-/** The group that a record speaks of. */
+/** The id of the group to which a record belongs. */
 export function groupIdOf(record: GroupRecord): string {
   return record.key.groupId;
 }
 
-/** What a record makes of a group that may not exist. */
+/** Applies a record to a group that may not exist yet. */
 export function applyTo(group: GroupImage | undefined, record: GroupRecord): GroupImage {
   return applyRecord(group ?? emptyGroup(groupIdOf(record)), record);
 }

@@ -1,10 +1,9 @@
 /**
- * What a server-side assignor is: a function from members, topics and the target assignment in force
- * to a new one. By name, and pluggable: GroupSettings.assignors lists those that a broker offers.
+ * The interface of server-side assignors. An assignor computes a new target assignment from the members, their topics
+ * and the current target assignment. Assignors are pluggable and selected by name from GroupSettings.assignors.
  *
- * An assignor must be deterministic (the same input gives the same output, whatever the order of maps)
- * and give every partition that has subscribers to exactly one of them. checkAssignment() holds
- * every assignor to that before its answer becomes a record.
+ * An assignor must be deterministic, regardless of map order, and must assign every subscribed partition to exactly one
+ * of its subscribers. checkAssignment() validates each result before it is written.
  */
 import { InvariantError, assert } from '@barnabas/common';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
@@ -14,18 +13,18 @@ export interface AssignorMember {
   readonly id: string;
   /** Empty for a dynamic member. */
   readonly instanceId: string;
-  /** Empty: none. */
+  /** Empty if the member has no rack. */
   readonly rackId: string;
-  /** Ids of the topics that it subscribes to and that exist. */
+  /** Ids of the existing topics to which the member subscribes. */
   readonly topicIds: ReadonlySet<string>;
-  /** What it is to own until now. */
+  /** The member's current target assignment. */
   readonly target: ReadonlySet<PartitionKey>;
 }
 
 export interface AssignorTopic {
   readonly id: string;
   readonly partitions: number;
-  /** Racks that have a replica of the partition; empty where no rack is known. */
+  /** The racks that host a replica of the partition. Empty if none are known. */
   racksOf(partition: number): ReadonlySet<string>;
 }
 
@@ -35,7 +34,7 @@ export interface AssignorInput {
   readonly topics: ReadonlyMap<string, AssignorTopic>;
 }
 
-/** What each member is to own; every member has an entry. */
+/** The partitions that each member should own. Every member has an entry. */
 export type TargetAssignment = ReadonlyMap<string, ReadonlySet<PartitionKey>>;
 
 export interface Assignor {
@@ -43,18 +42,18 @@ export interface Assignor {
   assign(input: AssignorInput): TargetAssignment;
 }
 
-/** Members in an order that does not depend on who came first; static ones keep their place when they come back. */
+/** Sorts members independently of join order. Static members keep their position when they rejoin. */
 export function inOrder(members: readonly AssignorMember[]): AssignorMember[] {
   return [...members].sort((one, other) => compare(one.instanceId || one.id, other.instanceId || other.id));
 }
 
-/** Topics with subscribers, by id. */
+/** The topics that have subscribers, sorted by id. */
 export function topicsInOrder({ members, topics }: AssignorInput): AssignorTopic[] {
   const wanted = new Set(members.flatMap(({ topicIds }) => [...topicIds]));
   return [...topics.values()].filter(({ id }) => wanted.has(id)).sort((one, other) => compare(one.id, other.id));
 }
 
-/** Throws an InvariantError for an assignment that is not sound. */
+/** Throws an InvariantError if the assignment is invalid. */
 export function checkAssignment(input: AssignorInput, assignment: TargetAssignment): void {
   const owners = new Map<PartitionKey, AssignorMember>();
   for (const member of input.members) {

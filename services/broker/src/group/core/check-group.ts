@@ -1,6 +1,6 @@
 /**
- * The invariants of group-image.ts: of a whole group after loading, and of what a decision has touched
- * after every decision, since a group of thousands of partitions changes a few of them at a time.
+ * Checks the invariants of group-image.ts. The whole group is checked after loading. After a decision, only the
+ * affected members are, since a group with thousands of partitions changes only a few at a time.
  */
 import { InvariantError } from '@barnabas/common';
 import { STATIC_LEAVING_EPOCH } from './group-image.js';
@@ -19,7 +19,7 @@ export function checkGroup(group: GroupImage): void {
   if (group.targetEpoch > group.epoch) broken(group, 'G2');
 }
 
-/** Of members whose records have changed. */
+/** Checks the members whose records have changed. */
 export function checkMembers(group: GroupImage, memberIds: Iterable<string>): void {
   if (group.targetEpoch > group.epoch) broken(group, 'G2');
   for (const memberId of memberIds) {
@@ -34,7 +34,7 @@ export function checkMembers(group: GroupImage, memberIds: Iterable<string>): vo
   }
 }
 
-/** How many partitions the member owns. */
+/** Checks a member, and returns the number of partitions that it owns. */
 function checkMember(group: GroupImage, member: MemberImage): number {
   if (member.epoch > group.targetEpoch) broken(group, 'G2', member);
   if ((member.state === 'unrevoked') !== member.pendingRevocation.size > 0) broken(group, 'G5', member);

@@ -1,6 +1,7 @@
 /**
- * A group whose members assign, as administrators see it. What its members say and are given is their own affair, but
- * for consumers, as Kafka Streams' are: these say in Kafka's form which topics they read, and which partitions they have.
+ * Describes a classic group for admin requests. Member metadata and assignments are opaque, except for the consumer
+ * protocol type (which Kafka Streams also uses): there they hold subscribed topics and assigned partitions in Kafka's
+ * format.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, KafkaReader, readAssignment, readSubscription } from '@barnabas/protocol';
@@ -24,13 +25,13 @@ export function describeClassicGroup(group: ClassicGroup, image: MetadataImage |
   return { groupId, state, epoch, targetEpoch: epoch, assignor, protocolType, members };
 }
 
-/** The topics that members read; undefined for members other than consumers, whose work the coordinator cannot read. */
+/** The members' subscribed topics. Undefined for protocol types other than consumer, whose metadata is opaque. */
 export function subscribedTopics(group: ClassicGroup): ReadonlySet<string> | undefined {
   if (group.protocolType !== CONSUMERS) return undefined;
   return new Set([...group.members.keys()].flatMap((id) => topicsOf(group.metadataOf(id))));
 }
 
-/** Of what a consumer says when it joins; none where it is not in that form. */
+/** Parses the topics from a consumer's join metadata. Returns none if it is malformed. */
 export function topicsOf(metadata: Buffer): readonly string[] {
   return metadata.length === 0 ? [] : readable(() => readSubscription(new KafkaReader(metadata)).topics);
 }
@@ -43,12 +44,12 @@ function partitionsOf(assignment: Buffer, image: MetadataImage | undefined): Top
   });
 }
 
-/** Of what a consumer is given, with partitions. */
+/** Parses the topics and partitions from a consumer's assignment. */
 export function assignedTopics(assignment: Buffer): readonly OfTopic<number>[] {
   return assignment.length === 0 ? [] : readable(() => readAssignment(new KafkaReader(assignment)));
 }
 
-/** A member may say what it likes. */
+/** Members may send arbitrary bytes, so a parse error yields an empty list. */
 function readable<T>(read: () => readonly T[]): readonly T[] {
   try {
     return read();

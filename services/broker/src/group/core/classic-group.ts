@@ -1,19 +1,19 @@
 /**
- * One group whose members assign the work among themselves (Kafka's classic protocol), as its coordinator sees it.
+ * The coordinator's view of one classic group, in which the members compute the assignment (Kafka's classic protocol).
  *
  *   phase      begins when                                            ends when
  *   gathering  the first member joins an empty group                  no member has joined for a while
- *   joining    a member comes, goes, or wants other work              all members have joined, or the time is over
- *   assigning  the members know each other                            the leader has handed the assignments over
- *   stable     every member can have its assignment                   see joining
+ *   joining    a member joins, leaves, or wants different work        all members have joined, or on timeout
+ *   assigning  the generation's membership is known                   the leader has sent the assignments
+ *   stable     every member can fetch its assignment                  see joining
  *
- * Facts about members and the moves between phases. Does not own: sessions and deadlines, who waits, records
+ * Owns: membership and phase transitions. Does not own: sessions, deadlines, waiting requests or records
  * (classic-groups.ts).
  *
  * Invariants:
- *   CG1  every member knows one protocol that all know
- *   CG2  a generation has the same members from its beginning to its end, but for those that leave it and static ones
- *        whose place another process has taken
+ *   CG1  at least one protocol is supported by all members
+ *   CG2  a generation's membership is fixed, except for members that leave and static members that another process
+ *        replaces
  * Protocol: docs/protocols/groups.md, section 13.
  */
 import type { internal, v1 } from '@barnabas/protocol';
@@ -27,7 +27,7 @@ export interface ClassicMember {
   readonly clientHost: string;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
-  /** What it knows, the best first. */
+  /** The supported protocols, in order of preference. */
   readonly protocols: readonly v1.GroupProtocol[];
   readonly assignment: Buffer;
 }
@@ -36,25 +36,25 @@ export type ClassicPhase = 'gathering' | 'joining' | 'assigning' | 'stable';
 
 export class ClassicGroup {
   phase: ClassicPhase = 'gathering';
-  /** When gathering ends, however many come; in monotonic milliseconds. */
+  /** The latest time at which gathering ends, even if members keep joining. In monotonic milliseconds. */
   gatheredByMs = 0;
   protocolType = '';
   protocol = '';
   leaderId = '';
-  /** In the order in which they came. */
+  /** In join order. */
   #members = new Map<string, ClassicMember>();
-  /** Who has joined, or asked for its assignment, in this phase. */
+  /** The members that have joined, or requested their assignment, in the current phase. */
   readonly #present = new Set<string>();
-  /** What the leader has handed over, until it is in the log. */
+  /** The leader's assignments, held until they are in the log. */
   #given: ReadonlyMap<string, Buffer> | undefined;
 
-  /** `generation`: the last that the group had. */
+  /** `generation` is the group's most recent generation. */
   constructor(
     readonly id: string,
     public generation: number,
   ) {}
 
-  /** As the log has it. */
+  /** Restores a group from its stored generation. */
   static restored(id: string, generation: number, recorded: internal.ClassicGeneration): ClassicGroup {
     const group = new ClassicGroup(id, generation);
     const { protocolType, protocol, leaderId } = recorded;
@@ -65,7 +65,7 @@ export class ClassicGroup {
     return group;
   }
 
-  /** Kafka's PreparingRebalance is Reconciling here, and its CompletingRebalance Assigning. */
+  /** Kafka's PreparingRebalance maps to Reconciling, and CompletingRebalance to Assigning. */
   get state(): GroupState {
     if (this.phase === 'stable') return 'Stable';
     return this.phase === 'assigning' ? 'Assigning' : 'Reconciling';
@@ -83,7 +83,7 @@ export class ClassicGroup {
     return this.#present.size === this.#members.size;
   }
 
-  /** The others wait so long for one that does not join again. */
+  /** How long the group waits for a member to rejoin: the largest rebalance timeout among its members. */
   get patienceMs(): number {
     return Math.max(0, ...[...this.#members.values()].map(({ rebalanceTimeoutMs }) => rebalanceTimeoutMs));
   }
@@ -93,7 +93,7 @@ export class ClassicGroup {
     return [...this.#members.values()].find((member) => member.instanceId === instanceId);
   }
 
-  /** Whether a member that knows these protocols keeps CG1; `memberId` is its own, whose earlier ones do not count. */
+  /** Whether a member with these protocols satisfies CG1. The earlier protocols of `memberId` itself are ignored. */
   accepts(memberId: string, protocolType: string, protocols: readonly v1.GroupProtocol[]): boolean {
     const others = [...this.#members.values()].filter(({ id }) => id !== memberId);
     if (others.length === 0) return true;
@@ -104,7 +104,7 @@ export class ClassicGroup {
     this.#members.set(member.id, member);
   }
 
-  /** Another process has taken the place of a static member. */
+  /** Replaces a static member with its new process. */
   replace(oldId: string, member: ClassicMember): void {
     const all = [...this.#members].map(([id, one]) =>
       id === oldId ? ([member.id, member] as const) : ([id, one] as const),
@@ -129,7 +129,7 @@ export class ClassicGroup {
     this.#present.clear();
   }
 
-  /** The members that are here become the next generation; static ones that are not keep their places. */
+  /** Starts the next generation with the members that have joined. Absent static members keep their places. */
   begin(): void {
     const first = [...this.#members.keys()].find((id) => this.#present.has(id)) ?? '';
     if (!this.#present.has(this.leaderId)) this.leaderId = first;
@@ -139,14 +139,14 @@ export class ClassicGroup {
     this.#present.clear();
   }
 
-  /** They count once they are in the log. */
+  /** Stages the leader's assignments. They take effect once they are in the log. */
   give(assignments: readonly v1.ClassicAssignment[]): internal.ClassicGeneration {
     const given = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]));
     this.#given = given;
     return this.recorded((member) => given.get(member.id) ?? NOTHING);
   }
 
-  /** A record of this generation stands in the log. */
+  /** Called once this generation's record is in the log. */
   settle(): void {
     if (this.#given === undefined) return;
     for (const member of this.#members.values()) {
@@ -157,7 +157,7 @@ export class ClassicGroup {
     this.#present.clear();
   }
 
-  /** For the log. */
+  /** The generation as it is stored in the log. */
   recorded(assignmentOf = ({ assignment }: ClassicMember): Buffer => assignment): internal.ClassicGeneration {
     const { protocolType, protocol, leaderId } = this;
     const members = [...this.#members.values()].map(({ id: memberId, protocols: _, ...member }) => ({
@@ -169,13 +169,13 @@ export class ClassicGroup {
     return { protocolType, protocol, leaderId, members };
   }
 
-  /** What a member has given with the protocol of this generation. */
+  /** A member's metadata for this generation's protocol. */
   metadataOf(memberId: string): Buffer {
     const { protocols = [] } = this.#members.get(memberId) ?? {};
     return protocols.find(({ name }) => name === this.protocol)?.metadata ?? NOTHING;
   }
 
-  /** Each member has a vote, for the best of what all know. */
+  /** Selects the protocol. Each member votes for its favorite among those that all members support. */
   #elected(): string {
     const members = [...this.#members.values()];
     const candidates = shared(members);
@@ -196,7 +196,7 @@ export function sameProtocols(one: readonly v1.GroupProtocol[], other: readonly 
   return one.length === other.length && one.every(isSame);
 }
 
-/** What all know, as the first has them. */
+/** The protocols that all members support, in the first member's order. */
 function shared([first, ...others]: readonly Pick<ClassicMember, 'protocols'>[]): string[] {
   const knows = ({ protocols }: Pick<ClassicMember, 'protocols'>, name: string): boolean =>
     protocols.some((one) => one.name === name);

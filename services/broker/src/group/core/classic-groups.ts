@@ -1,16 +1,17 @@
 /**
- * The groups of one shard whose members assign the work among themselves: Kafka's classic protocol, for members that
- * Barnabas cannot assign to (Kafka Streams, workers of Kafka Connect, schema registries).
+ * The classic groups of one shard. In Kafka's classic protocol the members compute the assignment themselves. It serves
+ * clients for which Barnabas cannot do so, such as Kafka Streams, Kafka Connect workers and schema registries.
  *
- * What is stored: a generation, with its members and assignments, once its leader has assigned; and that the group is
- * empty. So a new coordinator knows the members, and they go on; a rebalance that was under way begins again. What the
- * log does not have, no member has heard: an assignment is answered when its record is committed.
+ * A generation is stored with its members and assignments once its leader has assigned, and a record is also written
+ * when the group becomes empty. A new coordinator therefore knows the members and they continue, but a rebalance in
+ * progress starts over. An assignment is returned only after its record is committed, so no member sees state that the
+ * log lacks.
  *
- * An answer of `undefined` waits: the member is nudged when there is more to say, and asks the same again.
+ * A response of `undefined` means that the request waits. It is nudged and re-evaluated when there may be a result.
  *
- * Errors: INVALID_GROUP_ID, INVALID_REQUEST, INVALID_SESSION_TIMEOUT; INCONSISTENT_GROUP_PROTOCOL (another kind of group,
- * or no protocol that all know); GROUP_MAX_SIZE_REACHED; UNKNOWN_MEMBER_ID (join as a new member); FENCED_INSTANCE_ID
- * (another process has taken over: stop); ILLEGAL_GENERATION and REBALANCE_IN_PROGRESS (join again).
+ * Errors: INVALID_GROUP_ID, INVALID_REQUEST, INVALID_SESSION_TIMEOUT; INCONSISTENT_GROUP_PROTOCOL (a different group
+ * type, or no common protocol); GROUP_MAX_SIZE_REACHED; UNKNOWN_MEMBER_ID (join as a new member); FENCED_INSTANCE_ID
+ * (another process has taken over: stop); ILLEGAL_GENERATION and REBALANCE_IN_PROGRESS (rejoin).
  * Protocol: docs/protocols/groups.md, section 13.
  */
 import { BarnabasError } from '@barnabas/protocol';
@@ -28,7 +29,7 @@ import type { GroupRecord } from './record.js';
 import type { GroupSettings } from './settings.js';
 import { streamsTombstones } from './streams/streams-records.js';
 
-/** Who asks. */
+/** Identifies the member that sends a request. */
 export interface ClassicClaim {
   readonly groupId: string;
   readonly memberId: string;
@@ -37,7 +38,7 @@ export interface ClassicClaim {
 }
 
 export interface ClassicJoin extends ClassicClaim {
-  /** The group need not know the member. */
+  /** A first join, so the member need not be known to the group. */
   readonly begins: boolean;
   readonly protocolType: string;
   readonly protocols: readonly v1.GroupProtocol[];
@@ -54,11 +55,11 @@ export interface ClassicSync extends ClassicClaim {
 
 export type JoinedGroup = Omit<v1.JoinGroupResponse, 'waiting' | 'error'>;
 
-/** Records of a group whose members say and are given more than this are not written: they join again elsewhere. */
+/** If member metadata and assignments exceed this size they are not stored, and members rejoin after a failover. */
 const MAX_RECORDED_BYTES = 512 * 1024;
-/** Protocols that a member may know. */
+/** Maximum number of protocols per member. */
 const MAX_PROTOCOLS = 100;
-/** Before a record that was refused is written again. */
+/** Delay before a rejected write is retried. */
 const RETRY_MS = 500;
 
 export class ClassicGroups {
@@ -70,12 +71,12 @@ export class ClassicGroups {
     private readonly images: Groups,
   ) {}
 
-  /** When `tick` has something to do, in monotonic milliseconds. */
+  /** When `tick` is next due, in monotonic milliseconds. */
   get wakeAt(): number {
     return this.#deadlines.next;
   }
 
-  /** A group that has members who assign. */
+  /** Returns the classic group, if it has members. */
   find(groupId: string): ClassicGroup | undefined {
     const group = this.#groups.get(groupId);
     return group === undefined || group.members.size === 0 ? undefined : group;
@@ -85,9 +86,9 @@ export class ClassicGroups {
     for (const group of this.#groups.values()) if (group.members.size > 0) yield group;
   }
 
-  // --- what the log says ---
+  // --- log replay ---
 
-  /** All has been replayed: members get their whole sessions again. */
+  /** Called after replay. Every member gets a full session timeout. */
   loaded(now: Now): void {
     for (const { id, epoch, classic } of this.images.values()) {
       if (classic === undefined) continue;
@@ -97,7 +98,7 @@ export class ClassicGroups {
     }
   }
 
-  /** A record of the group stands in the log. */
+  /** Called when a group record has been appended. */
   follow(groupId: string): void {
     const group = this.#groups.get(groupId);
     const image = this.images.get(groupId);
@@ -107,7 +108,7 @@ export class ClassicGroups {
     if (group.phase === 'stable') this.#deadlines.drop({ groupId, memberId: '' });
   }
 
-  // --- what members ask ---
+  // --- member requests ---
 
   join(request: ClassicJoin, now: Now): Decision<JoinedGroup | undefined> {
     this.#checkJoin(request);
@@ -138,7 +139,7 @@ export class ClassicGroups {
     if (isFirst) this.#gather(group, 'gathering', now);
     const nudges: Nudge[] = [];
     const isNews = known === undefined || !sameProtocols(known.protocols, protocols);
-    // A leader joins again when the work has changed. Other members, which may have missed an answer, get it again.
+    // The leader rejoins to trigger a rebalance. Other members may just have missed a response, so it is repeated.
     if (group.phase === 'assigning' ? isNews : group.phase === 'stable' && (isNews || group.leaderId === memberId)) {
       nudges.push(...this.#gather(group, 'joining', now));
     }
@@ -172,11 +173,11 @@ export class ClassicGroups {
     return this.#remove(group, memberId, now);
   }
 
-  /** Throws where offsets are not to be committed. `generation`: -1 for a client that is no member. */
+  /** Throws if the caller may not commit offsets. `generation` is -1 for a client that is not a member. */
   checkCommitter(request: ClassicClaim & { readonly generation: number; readonly isTransactional: boolean }): void {
     const { groupId, memberId, instanceId, generation, isTransactional } = request;
     if (memberId === '' && instanceId === '' && generation < 0) {
-      // The transactional id says whether the producer is the last of its name.
+      // Stale producers are fenced through their transactional id instead.
       if (isTransactional) return;
       throw new BarnabasError(
         'UNKNOWN_MEMBER_ID',
@@ -184,11 +185,11 @@ export class ClassicGroups {
       );
     }
     const { group } = this.#member(request, generation);
-    // Its last generation is over, and it does not know yet what is still its own.
+    // The member's previous generation has ended, and it does not know its new assignment yet.
     if (group.phase === 'assigning' && !isTransactional) throw rebalancing(groupId);
   }
 
-  /** What time asks for: sessions that are over, members that did not join or sync in time. */
+  /** Handles expired sessions, and members that did not join or sync in time. */
   tick(now: Now): readonly Decision<void>[] {
     return this.#deadlines.expire(now.monotonicMs).flatMap(({ groupId, memberId }) => {
       const group = this.#groups.get(groupId);
@@ -203,7 +204,7 @@ export class ClassicGroups {
 
   // --- phases ---
 
-  /** All join again; returns who waits for an assignment that does not come any more. */
+  /** Starts a rebalance. Returns nudges for the members that are waiting for an assignment that is now obsolete. */
   #gather(group: ClassicGroup, phase: 'gathering' | 'joining', now: Now): Nudge[] {
     const waiting = [...group.present];
     group.gather(phase);
@@ -223,7 +224,7 @@ export class ClassicGroups {
     if (group.phase === 'assigning' || group.phase === 'stable') return decided([], joined(group, memberId));
     group.arrive(memberId);
     const { initialRebalanceDelayMs } = this.settings;
-    // More are coming, as a rule, when instances are started together: each puts off the beginning a little.
+    // Instances are usually started together, so each new member extends the initial delay.
     if (group.phase === 'gathering' && isNew) {
       const end = Math.min(group.gatheredByMs, now.monotonicMs + initialRebalanceDelayMs);
       this.#deadlines.set({ groupId: group.id, memberId: '' }, end);
@@ -234,7 +235,7 @@ export class ClassicGroups {
     return decided([], joined(group, memberId), [...nudges, ...begun.nudges]);
   }
 
-  /** Those that are here are the next generation. */
+  /** Starts the next generation with the members that have joined. */
   #begin(group: ClassicGroup, now: Now): Decision<void> {
     const { id: groupId } = group;
     const missing = [...group.members.values()].filter(({ id }) => !group.present.has(id));
@@ -245,7 +246,7 @@ export class ClassicGroups {
     }
     if (group.members.size === 0) return this.#emptied(group, now);
     this.#deadlines.set({ groupId, memberId: '' }, now.monotonicMs + group.patienceMs);
-    // Static members alone, and all away: their sessions say when to give them up.
+    // Only absent static members remain. They are removed when their sessions expire.
     if (group.present.size === 0) return decided([], undefined);
     const memberIds = [...group.present];
     group.begin();
@@ -265,7 +266,7 @@ export class ClassicGroups {
     this.#deadlines.drop({ groupId, memberId: old.id });
     const told = { groupId, memberIds: [old.id] };
     if (group.phase === 'stable' && before.equals(group.metadataOf(member.id))) {
-      // The successor of a leader is not told that it leads: it would assign, and no member waits for that.
+      // Do not tell a leader's successor that it leads. It would compute an assignment that no member is waiting for.
       return decided([this.#record(group, group.recorded())], { ...joined(group, member.id), leaderId, members: [] }, [
         told,
       ]);
@@ -291,7 +292,7 @@ export class ClassicGroups {
     return decided([], undefined, [told, ...(isUnderWay ? [] : this.#gather(group, 'joining', now))]);
   }
 
-  /** Without members it is as any other group, of which offsets and an epoch are known. */
+  /** An empty classic group becomes an ordinary group, with only offsets and an epoch. */
   #emptied(group: ClassicGroup, now: Now): Decision<void> {
     const { id: groupId } = group;
     const image = this.images.get(groupId);
@@ -332,7 +333,7 @@ export class ClassicGroups {
     );
   }
 
-  /** Of a stream processor that the group was before nothing is of use. */
+  /** Tombstones for any state left from when this was a streams group. */
   #formerStreams(groupId: string): readonly GroupRecord[] {
     return streamsTombstones(groupId, this.images.get(groupId)?.streams);
   }

@@ -1,13 +1,13 @@
 /**
- * Deadlines by name, each of which may be put off. A coordinator that stood still itself (a stopped process, a laptop's
- * lid) finds them passed while what would have put them off waits in its sockets: then they get a little more time.
+ * Named deadlines that can be extended. If the coordinator itself was paused (a stopped process, a suspended laptop),
+ * deadlines expire while the heartbeats that would extend them sit in its sockets. They then get a short grace period.
  */
 import { Purgatory } from '@barnabas/common';
 
 /** A deadline of a group, or of one of its members. */
 export interface Due {
   readonly groupId: string;
-  /** Empty: the group's own. */
+  /** Empty for the group's own deadline. */
   readonly memberId: string;
 }
 
@@ -15,7 +15,7 @@ interface Entry extends Due {
   readonly deadline: number;
 }
 
-/** A check that is later than this shows that the coordinator itself stood still. */
+/** A check that runs later than this indicates that the coordinator itself was paused. */
 const LATE_MS = 1_000;
 const GRACE_MS = 5_000;
 
@@ -27,7 +27,7 @@ export class Deadlines {
     return this.#purgatory.nextDeadline() ?? Infinity;
   }
 
-  /** In place of the one before. */
+  /** Sets the deadline, replacing any earlier one. */
   set(due: Due, deadline: number): void {
     this.drop(due);
     const entry = { ...due, deadline };
@@ -42,7 +42,7 @@ export class Deadlines {
     this.#purgatory.remove(entry);
   }
 
-  /** What is due; it is forgotten. */
+  /** Removes and returns the expired deadlines. */
   expire(now: number): readonly Due[] {
     const isLate = now - this.next > LATE_MS;
     const due = this.#purgatory.expire(now);

@@ -1,7 +1,7 @@
 /**
- * What administrators ask of groups: list, describe, delete.
+ * Admin operations on groups: list, describe and delete.
  *
- * Errors, each for its group: INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP.
+ * Per-group errors: INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
@@ -22,9 +22,9 @@ export interface ListedGroup {
   readonly groupId: string;
   readonly state: GroupState;
   readonly members: number;
-  /** What the members are, where they assign, or work on tasks; else empty. */
+  /** The protocol type of a classic or streams group. Otherwise empty. */
   readonly protocolType: string;
-  /** Of a streams group: topics are missing, or do not fit together. */
+  /** Set for a streams group whose topics are missing or incompatible. */
   readonly isNotReady?: true;
 }
 
@@ -37,7 +37,7 @@ export interface DescribedMember {
   readonly topicNames: readonly string[];
   readonly topicPattern: string;
   readonly epoch: number;
-  /** Owned, including what is being given up. */
+  /** The owned partitions, including those being revoked. */
   readonly assignment: readonly TopicPartitionId[];
   readonly target: readonly TopicPartitionId[];
 }
@@ -47,14 +47,14 @@ export interface DescribedGroup {
   readonly state: GroupState;
   readonly epoch: number;
   readonly targetEpoch: number;
-  /** Which its next target is made by; empty without members. */
+  /** The assignor for the next target assignment. Empty if the group has no members. */
   readonly assignor: string;
   /** As in ListedGroup. */
   readonly protocolType: string;
   readonly members: readonly DescribedMember[];
 }
 
-/** In order of group ids. Without states: all. `image`: tells what is missing of streams groups. */
+/** Lists groups sorted by id, or all if `states` is empty. `image` is used to check the topics of streams groups. */
 export function listGroups(
   groups: Groups,
   classic: Iterable<ClassicGroup>,
@@ -106,7 +106,7 @@ export function describeGroup(group: GroupImage | undefined, groupId: string, se
   return { groupId, state: stateOf(group), epoch, targetEpoch, assignor, protocolType: '', members };
 }
 
-/** `assigning`: members who assign the work themselves. */
+/** `assigning` is the number of classic protocol members. */
 export function deleteGroup(plan: Plan, groupId: string, assigning: number): void {
   checkGroupId(groupId);
   if (assigning > 0) {

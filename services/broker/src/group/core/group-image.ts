@@ -1,16 +1,16 @@
 /**
- * One group as its records say it is. Immutable: a decision plans on successors of the image without
- * touching the one in force, and a group of thousands of members changes one of them cheaply.
+ * A group's state as derived from its records. It is immutable, so a decision can plan on modified copies without
+ * affecting the current image, and changing one of thousands of members is cheap.
  *
- * Made only by apply-record.ts. Holds facts; sessions and timers are not facts (member-timers.ts).
+ * Images are built only by apply-record.ts and hold only persistent state. Sessions and timers are in member-timers.ts.
  *
  * Invariants (checked by check-group.ts after every change):
- *   G1  a partition is owned by one member at most; `owners` says by whom
- *   G2  targetEpoch <= epoch, and no member's epoch is above targetEpoch
- *   G3  a static id names a member that names it back
- *   G4  a partition was given to its owner at an epoch no higher than the owner's, which is its own
- *       or the next one of the group
- *   G5  only a member in state unrevoked has partitions to give up, and it has some
+ *   G1  a partition has at most one owner, which is recorded in `owners`
+ *   G2  targetEpoch <= epoch, and no member's epoch exceeds targetEpoch
+ *   G3  a static id maps to a member that has that id
+ *   G4  a partition's assignment epoch does not exceed its owner's epoch, which is either the owner's current one
+ *       or the group's next one
+ *   G5  a member has partitions to revoke if and only if its state is unrevoked
  */
 import { PersistentMap } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
@@ -20,9 +20,9 @@ import type { StreamsImage, StreamsMember } from './streams/streams-image.js';
 
 /** Epoch with which a member joins. */
 export const JOINING_EPOCH = 0;
-/** Epoch with which a member leaves for good. */
+/** Epoch with which a member leaves permanently. */
 export const LEAVING_EPOCH = -1;
-/** Epoch with which a static member leaves for a moment. */
+/** Epoch with which a static member leaves temporarily. */
 export const STATIC_LEAVING_EPOCH = -2;
 
 export interface MemberImage extends CurrentAssignment {
@@ -32,63 +32,63 @@ export interface MemberImage extends CurrentAssignment {
   readonly rackId: string;
   readonly clientId: string;
   readonly clientHost: string;
-  /** Sorted, none twice. */
+  /** Sorted and free of duplicates. */
   readonly topicNames: readonly string[];
-  /** Empty: none. */
+  /** Empty if there is no pattern. */
   readonly topicPattern: string;
   readonly rebalanceTimeoutMs: number;
-  /** Empty: the group's choice. */
+  /** Empty leaves the choice to the group. */
   readonly serverAssignor: string;
   readonly incarnation: number;
-  /** It gets a partition that another member can work on only when it says that it is ready for it. */
+  /** The member takes over a partition that another member can process only after reporting that it is ready for it. */
   readonly takesWhenReady: boolean;
-  /** What it can work on, as it has said last. */
+  /** The partitions for which the member last reported being ready. */
   readonly ready: readonly Readonly<internal.GroupTopicPartitions>[];
 }
 
 export interface CommittedOffset {
   readonly topicId: string;
-  /** As it was called at the commit. */
+  /** The topic's name at the time of the commit. */
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  /** -1: not known. */
+  /** -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
   readonly commitTimestampMs: number;
-  /** How often the group had gone back in the partition. */
+  /** How many times the group had rewound in this partition. */
   readonly rewinds: number;
-  /** Copied from the cluster that the topic mirrors. */
+  /** Copied from the source cluster of a mirrored topic. */
   readonly mirrored?: boolean | undefined;
-  /** The topic is gone: see GroupImage.deletedTopics. */
+  /** The topic has been deleted. See GroupImage.deletedTopics. */
   readonly deleted?: boolean | undefined;
 }
 
 export interface GroupImage {
   readonly id: string;
-  /** Whether a record says that the group exists; a group of commits alone has none. */
+  /** Whether the group has a group record. A group with only committed offsets has none. */
   readonly isRecorded: boolean;
   readonly epoch: number;
   readonly metadataHash: number;
-  /** -1 while there are members, or where nothing is recorded. */
+  /** -1 while the group has members, or if it has no group record. */
   readonly emptySinceMs: number;
-  /** Where the members assign: their last generation, whose number is `epoch` (classic-groups.ts). */
+  /** For a classic group, its last generation, whose number is `epoch` (classic-groups.ts). */
   readonly classic: Readonly<internal.ClassicGeneration> | undefined;
-  /** Those to whom the coordinator assigns. */
+  /** The members whose partitions the coordinator assigns. */
   readonly members: PersistentMap<string, MemberImage>;
   /** Member ids by group.instance.id. */
   readonly staticMembers: PersistentMap<string, string>;
-  /** The group epoch that the target assignment was made for. */
+  /** The group epoch for which the target assignment was computed. */
   readonly targetEpoch: number;
   readonly targets: PersistentMap<string, ReadonlySet<PartitionKey>>;
-  /** Who owns a partition, also while giving it up. */
+  /** The owner of each partition, including during revocation. */
   readonly owners: PersistentMap<PartitionKey, string>;
   readonly offsets: PersistentMap<PartitionKey, CommittedOffset>;
-  /** What is left of topics that were deleted: one offset of each, until it expires. */
+  /** One offset from each deleted topic that the group had consumed, kept until it expires. */
   readonly deletedTopics: PersistentMap<PartitionKey, CommittedOffset>;
-  /** What producers commit within transactions, by producer id (transactions.ts). */
+  /** Transactional offset commits, by producer id (transactions.ts). */
   readonly transactions: PersistentMap<number, Readonly<internal.GroupTransactionValue>>;
-  /** Where it is, or was last, a stream processor: its topology, and members to whom the coordinator assigns tasks. */
+  /** The topology and members of a group that is, or last was, a streams group. */
   readonly streams: StreamsImage | undefined;
 }
 
@@ -112,7 +112,7 @@ export function emptyGroup(id: string): GroupImage {
   };
 }
 
-/** Nothing is known of it any more, but perhaps which deleted topics it had read. */
+/** Whether the group has no state left, except possibly for the deleted topics that it had consumed. */
 export function isGone(group: GroupImage): boolean {
   const { isRecorded, members, offsets, transactions, streams } = group;
   return !isRecorded && members.size + offsets.size + transactions.size === 0 && streams === undefined;
@@ -132,7 +132,7 @@ export function stateOf(group: GroupImage): GroupState {
   return 'Stable';
 }
 
-/** Those to whom the coordinator assigns partitions or tasks. */
+/** The members whose partitions or tasks the coordinator assigns. */
 export function membersOf({ members, streams }: GroupImage): PersistentMap<string, MemberImage | StreamsMember> {
   return streams === undefined || streams.members.size === 0 ? members : streams.members;
 }
@@ -143,7 +143,7 @@ export function targetOf(group: GroupImage, memberId: string): ReadonlySet<Parti
   return group.targets.get(memberId) ?? NO_TARGET;
 }
 
-/** Members in order of their ids: the same in every process. */
+/** Members sorted by id, so that the order is the same in every process. */
 export function sortedMembers(group: GroupImage): MemberImage[] {
   return [...group.members.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
 }

@@ -1,13 +1,13 @@
 /**
- * The groups of one partition of __consumer_offsets, at the broker that leads it: their coordinator.
- * Does no I/O. Every request gives a decision; the runtime appends its records, replays them
- * at once, and answers when the partition's high watermark has passed everything appended so far.
+ * The coordinator for the groups in one partition of __consumer_offsets, on the broker that leads it. It does no I/O.
+ * Each request yields a decision. The runtime appends its records, replays them immediately, and responds once the
+ * partition's high watermark has passed everything appended so far.
  *
- * Owns: the groups as the partition's log says they are, the timers of their members, the patterns in
- * use. Does not own: the log, who leads it, when an answer may leave (the runtime), what a group does
- * (heartbeat.ts, offsets.ts, group-admin.ts; classic-groups.ts where the members assign).
+ * Owns: the groups' state as replayed from the log, member timers, and the subscription patterns in use. Does not own:
+ * the log, leadership or response timing (the runtime), or group logic (heartbeat.ts, offsets.ts, group-admin.ts, and
+ * classic-groups.ts for classic groups).
  *
- * It is run under the rules SH1 to SH5 of coordinator/core/coordinator-shard.ts; `tick` comes at least twice a session
+ * It runs under rules SH1 to SH5 in coordinator/core/coordinator-shard.ts. `tick` is called at least twice per session
  * timeout.
  * Protocol: docs/protocols/groups.md.
  */
@@ -75,9 +75,9 @@ export class GroupShard {
     return this.#groups.values();
   }
 
-  // --- what the log says ---
+  // --- log replay ---
 
-  /** A record stands in the log. */
+  /** Applies a record that is in the log. */
   replay(record: GroupRecord, now: Now): void {
     replayInto(this.#groups, record);
     if (record.type === 'transaction') this.#followTransaction(record);
@@ -97,7 +97,7 @@ export class GroupShard {
     else this.#openTransactions.set(key, { producerId, producerEpoch: value.producerEpoch });
   }
 
-  /** Every record of the partition has been replayed: from here on the shard decides. */
+  /** Called once every record of the partition has been replayed. The shard can make decisions from then on. */
   loaded(now: Now): void {
     this.#isLoaded = true;
     this.#nextOffsetCheck = now.monotonicMs + this.settings.offsetsRetentionCheckIntervalMs;
@@ -109,7 +109,7 @@ export class GroupShard {
     this.#streams.loaded(now);
   }
 
-  /** Throws an InvariantError where what the records of a decision have touched is unsound. */
+  /** Checks the state that a decision's records touched, and throws an InvariantError if it is inconsistent. */
   check(records: readonly GroupRecord[]): void {
     const touched = new Map<string, Set<string>>();
     for (const { type, key } of records) {
@@ -126,7 +126,7 @@ export class GroupShard {
     }
   }
 
-  /** The same of everything that there is; for tests. */
+  /** Checks all groups. For tests. */
   checkAll(): void {
     for (const group of this.#groups.values()) {
       checkGroup(group);
@@ -134,7 +134,7 @@ export class GroupShard {
     }
   }
 
-  // --- what members and clients ask; all may throw a BarnabasError ---
+  // --- member and client requests; all may throw a BarnabasError ---
 
   heartbeat(request: HeartbeatRequest, now: Now, image: MetadataImage): Decision<HeartbeatResponse> {
     const plan = new Plan(this.#groups);
@@ -144,19 +144,19 @@ export class GroupShard {
       for (const memberId of possiblePredecessors(this.#groups.get(request.groupId), request)) {
         this.#timers.suspect(request.groupId, memberId, now.monotonicMs);
       }
-      // Of a stream processor that the group was before nothing is of use.
+      // Delete any state left from when this was a streams group.
       plan.add(...streamsTombstones(request.groupId, this.#groups.get(request.groupId)?.streams));
     }
     const response = heartbeat(plan, request, now, this.#context(image));
     this.#timers.promise(request);
-    // Whatever becomes of the records: the member is alive. One that leaves has no timers once it has left.
+    // The member is alive whether or not the records are written. A leaving member's timers go once it has left.
     if (request.memberEpoch >= 0 && this.#groups.get(request.groupId)?.members.has(request.memberId) === true) {
       this.#timers.heard(request.groupId, request.memberId, now.monotonicMs);
     }
     return plan.decide(response);
   }
 
-  /** Instances of a stream processor, to whom the coordinator assigns tasks (streams/streams-heartbeat.ts). */
+  /** Handles a heartbeat from a streams group member (streams/streams-heartbeat.ts). */
   streamsHeartbeat(request: StreamsHeartbeat, now: Now, image: MetadataImage): Decision<StreamsAnswer> {
     if ((image.features.get(STREAMS_VERSION) ?? 0) < 1) {
       const why = `streams groups are not served yet: once every node is of this release, run barnabas features upgrade --feature ${STREAMS_VERSION}=1`;
@@ -175,19 +175,19 @@ export class GroupShard {
     return plan.decide(commitOffsets(plan, this.#asMember(request, image, request), now, this.#context(image)));
   }
 
-  /** A producer's transaction has ended: what it was to commit is committed, or forgotten. */
+  /** Commits or discards the pending offsets of a transaction that has ended. */
   endTransaction(groupId: string, end: TransactionEnd, now: Now): Decision<boolean> {
     const plan = new Plan(this.#groups);
     return plan.decide(endTransaction(plan, groupId, end, now));
   }
 
-  /** Whether the group was kept for the producer's transaction, after `sinceMs` in milliseconds since 1970. */
+  /** Whether the group was kept for the producer's next transaction after `sinceMs` (Unix milliseconds). */
   isKept(groupId: string, of: OffsetTransaction, sinceMs: number): boolean {
     const group = this.#groups.get(groupId);
     return isKept(group, of) && (group?.transactions.get(of.producerId)?.updatedMs ?? 0) > sinceMs;
   }
 
-  /** Those with offsets that wait for their end, by group and producer. */
+  /** Transactions that have pending offsets, by group and producer. */
   get openTransactions(): ReadonlyMap<string, OffsetTransaction> {
     return this.#openTransactions;
   }
@@ -211,12 +211,12 @@ export class GroupShard {
     return plan.decide(deleteOffsets(plan, groupId, partitions, this.#context(image), isRead));
   }
 
-  /** `image`: tells which streams groups lack topics. */
+  /** `image` is used to find streams groups with missing topics. */
   listGroups(states: ReadonlySet<GroupState>, image?: MetadataImage): Decision<ListedGroup[]> {
     return new Plan(this.#groups).decide(listGroups(this.#groups, this.#classic.all(), states, image));
   }
 
-  /** `image`: for the ids of topics that members name. */
+  /** `image` is used to resolve the ids of the topics that members name. */
   describeGroup(groupId: string, image?: MetadataImage): Decision<DescribedGroup> {
     const plan = new Plan(this.#groups);
     const classic = this.#classic.find(groupId);
@@ -231,7 +231,7 @@ export class GroupShard {
     return plan.decide(deleteGroup(plan, groupId, this.#classic.find(groupId)?.members.size ?? 0));
   }
 
-  // --- members who assign the work themselves; `undefined` waits for the others (classic-groups.ts) ---
+  // --- classic protocol; a response of `undefined` waits for the other members (classic-groups.ts) ---
 
   joinGroup(request: ClassicJoin, now: Now): Decision<JoinedGroup | undefined> {
     this.#checkKind(request.groupId, 'own');
@@ -250,17 +250,17 @@ export class GroupShard {
     return this.#classic.leave(request, now);
   }
 
-  // --- what time and metadata bring ---
+  // --- timers and metadata changes ---
 
-  /** When `tick` has something to do, in monotonic milliseconds. */
+  /** When `tick` is next due, in monotonic milliseconds. */
   get wakeAt(): number {
     const { wakeAt: classicAt } = this.#classic;
     return Math.min(this.#timers.nextDeadline ?? Infinity, classicAt, this.#streams.wakeAt, this.#nextOffsetCheck);
   }
 
   /**
-   * Members whose time is over, one by one: call again until nothing is decided. A member stays due
-   * until the records that remove it are replayed.
+   * Removes members that have timed out. Call it again until it returns no decisions. A member remains due until the
+   * records that remove it are replayed.
    */
   tick(now: Now, image: MetadataImage): readonly Decision<void>[] {
     const decisions: Decision<void>[] = [];
@@ -284,9 +284,9 @@ export class GroupShard {
   }
 
   /**
-   * The metadata has changed: groups that this concerns get a new target, and commits for topics that
-   * are gone go. Without `changes`, as after loading, every group is looked at. Commits go only with a
-   * deletion that was seen: this broker's image may be older than what the commit rests on.
+   * Handles a metadata change: affected groups get a new target assignment, and offsets of deleted topics are removed.
+   * Without `changes`, as after loading, every group is checked. Offsets are removed only for an observed deletion,
+   * because this broker's image may be older than the one against which they were committed.
    */
   metadataChanged(image: MetadataImage, changes?: ImageChanges): Decision<void> {
     const plan = new Plan(this.#groups);
@@ -314,7 +314,7 @@ export class GroupShard {
     return plan.decide(undefined);
   }
 
-  /** All members of a group are of one kind. Throws INCONSISTENT_GROUP_PROTOCOL. */
+  /** Throws INCONSISTENT_GROUP_PROTOCOL unless the joining member is of the same type as the existing members. */
   #checkKind(groupId: string, joining: 'partitions' | 'tasks' | 'own'): void {
     const classic = joining === 'own' ? undefined : this.#classic.find(groupId);
     const streams = joining === 'tasks' ? undefined : this.#streams.find(groupId);
@@ -333,8 +333,8 @@ export class GroupShard {
   }
 
   /**
-   * Checks a member of a classic group, or of a streams group. After that its request is treated as one of a client that is
-   * no member, whose commits are always accepted: the generation, or the epoch, has shown that it is not late.
+   * Validates a member of a classic or streams group. The request is then treated as one from a non-member, whose
+   * commits are always accepted, because the generation or epoch has already shown that it is not stale.
    */
   #asMember<T extends MemberClaim>(request: T, image: MetadataImage, commit?: CommitRequest): T {
     const { groupId, memberId, memberEpoch: generation, instanceId = '' } = request;

@@ -1,7 +1,6 @@
 /**
- * What a member says in a heartbeat and is answered, and what of it is refused on arrival, whatever the
- * group: INVALID_GROUP_ID, INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, INVALID_REGULAR_EXPRESSION,
- * UNSUPPORTED_ASSIGNOR.
+ * The heartbeat request and response, and the validation that does not depend on group state. Errors: INVALID_GROUP_ID,
+ * INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, INVALID_REGULAR_EXPRESSION, UNSUPPORTED_ASSIGNOR.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
@@ -12,36 +11,36 @@ import type { AssignmentContext } from './target-assignment.js';
 
 export interface HeartbeatRequest {
   readonly groupId: string;
-  /** Chosen by the client's side, unique in the group. */
+  /** Chosen on the client side, and unique within the group. */
   readonly memberId: string;
-  /** The member's, as last told; JOINING_EPOCH, LEAVING_EPOCH or STATIC_LEAVING_EPOCH. */
+  /** The epoch that the member last received, or JOINING_EPOCH, LEAVING_EPOCH or STATIC_LEAVING_EPOCH. */
   readonly memberEpoch: number;
-  /** Which of the member's streams speaks: each one opened later has a higher number. */
+  /** Identifies the member's stream. Each new stream has a higher number. */
   readonly incarnation: number;
-  /** The member counts neither beginnings nor assignments, as those of Kafka's own protocol. */
+  /** The member tracks neither incarnations nor assignment versions, like clients of the Kafka protocol. */
   readonly isUncounted?: boolean;
   /** A node sends it for a client's Subscribe stream, so heartbeats stop when that stream breaks. */
   readonly isRelayed?: boolean;
-  /** A new epoch and target although nothing has changed (Kafka's enforceRebalance). */
+  /** Forces a new epoch and target assignment even if nothing has changed (Kafka's enforceRebalance). */
   readonly enforceRebalance?: boolean;
-  // Absent from here on: as it was. Joining needs topics or a pattern, and a rebalance timeout.
+  // The fields below are unchanged if absent. A join requires topics or a pattern, and a rebalance timeout.
   readonly clientId?: string;
   readonly clientHost?: string;
   readonly instanceId?: string;
   readonly rackId?: string;
   readonly rebalanceTimeoutMs?: number;
-  /** Kept by no record: a member that has one says so each time. */
+  /** Not persisted. A member with its own session timeout sends it in every heartbeat. */
   readonly sessionTimeoutMs?: number;
   readonly topicNames?: readonly string[];
-  /** Empty takes the pattern away. */
+  /** An empty string removes the pattern. */
   readonly topicPattern?: string;
   /** Empty leaves the choice to the group. */
   readonly serverAssignor?: string;
-  /** Partitions that the member can work on now, whoever has them: see takeover.ts. */
+  /** Partitions that the member is ready to process, regardless of their current owner. See takeover.ts. */
   readonly ready?: readonly TopicPartitionId[];
-  /** What the member owns now. */
+  /** The partitions that the member currently owns. */
   readonly owned?: readonly TopicPartitionId[];
-  /** The assignment that `owned` is the outcome of; a report of an older one does not count. */
+  /** The assignment version that `owned` reflects. A report for an older version is ignored. */
   readonly appliedVersion?: number;
 }
 
@@ -55,13 +54,13 @@ export interface HeartbeatResponse {
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
   /**
-   * What the member is to own; absent while it has not changed since the version it has applied. An uncounted member is
-   * always told: who speaks for it may have asked twice, and have lost the answer that told of a change.
+   * The member's assignment. Absent if it is unchanged since the version that the member has applied. Uncounted members
+   * always get it, because the node acting for them may have retried and lost the response with the change.
    */
   readonly assignment: MemberAssignment | undefined;
 }
 
-/** Throws for what no sound member says, whatever group it is of. */
+/** Throws if the request is invalid, regardless of group state. */
 export function checkRequest(request: HeartbeatRequest, { settings, patterns }: AssignmentContext): void {
   checkGroupId(request.groupId);
   checkId('member id', request.memberId, { mayBeEmpty: false });

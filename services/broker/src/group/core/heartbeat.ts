@@ -1,11 +1,11 @@
 /**
- * ConsumerGroupHeartbeat: the one call by which members join, live, confirm what they gave up, and
- * leave (KIP-848, KIP-345). Decides; changes nothing.
+ * ConsumerGroupHeartbeat: the single call with which members join, stay alive, acknowledge revocations and leave
+ * (KIP-848, KIP-345). It produces a decision and modifies no state.
  *
- * Errors: those of heartbeat-request.ts (what is said) and of member-fencing.ts (UNKNOWN_MEMBER_ID,
- * FENCED_MEMBER_EPOCH: join again, owning nothing; FENCED_INSTANCE_ID: another member has taken over,
- * stop); GROUP_MAX_SIZE_REACHED; UNRELEASED_INSTANCE_ID (another member still has the instance id: try
- * again later); INVALID_REQUEST (another instance id, or a leave for a moment without one).
+ * Errors: those of heartbeat-request.ts (validation) and member-fencing.ts (UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH:
+ * rejoin with no partitions; FENCED_INSTANCE_ID: another member has taken over, so stop); GROUP_MAX_SIZE_REACHED;
+ * UNRELEASED_INSTANCE_ID (another member still has the instance id: retry later); INVALID_REQUEST (a changed instance
+ * id, or a temporary leave without one).
  * Protocol: docs/protocols/groups.md, sections 4 to 6.
  */
 import { BarnabasError } from '@barnabas/protocol';
@@ -52,7 +52,7 @@ export function heartbeat(
   }
 }
 
-/** Takes a member out of its group: it left, or was not heard from, or was late to give partitions up. */
+/** Removes a member that has left, has timed out, or did not revoke its partitions in time. */
 export function removeMember(
   plan: Plan,
   groupId: string,
@@ -68,7 +68,7 @@ export function removeMember(
   nudgeOthers(plan, groupId, undefined);
 }
 
-/** Members that would get or have to give something if they were heard from now. */
+/** Nudges the members whose assignment would change if they sent a heartbeat now. */
 export function nudgeOthers(plan: Plan, groupId: string, except: string | undefined): void {
   const group = plan.group(groupId);
   const concerned = sortedMembers(group).filter(
@@ -93,12 +93,12 @@ function join(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
       `group ${groupId} has ${group.members.size} members, as many as group.consumer.max.size allows`,
     );
   }
-  // A member that starts over owns nothing, and shows that by a higher incarnation. A second join with the
-  // same incarnation means that an answer was lost, or that the request was late:
-  //   1. M joins; the answer is slow, and its node asks again. The second request is answered, M owns p.
-  //   2. p is to move; M is told to give it up and works on.
-  //   3. The first request arrives. Taken as "I own nothing", p would go to another while M works on it.
-  // An uncounted member has one request on its way, as with Kafka.
+  // A member that starts over owns nothing, and signals that with a higher incarnation. A second join with the same
+  // incarnation is a retry after a lost response, or a delayed request:
+  //   1. M joins. The response is slow, so its node retries. The retry succeeds, and M owns p.
+  //   2. p is reassigned. M is told to revoke it, but is still processing it.
+  //   3. The first request arrives. If it meant "I own nothing", p would go to another member while M processes it.
+  // An uncounted member has only one request in flight, as in Kafka.
   const isNewLife =
     known === undefined ||
     known.epoch === STATIC_LEAVING_EPOCH ||
@@ -114,7 +114,7 @@ function join(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
   return settle(plan, request, isChanged, report, context);
 }
 
-/** The member that joins again; undefined for a new one. */
+/** Returns the member if it is rejoining, or undefined if it is new. */
 function joiningMember(group: GroupImage, request: HeartbeatRequest): MemberImage | undefined {
   const known = group.members.get(request.memberId);
   if (known === undefined) return undefined;
@@ -126,7 +126,7 @@ function joiningMember(group: GroupImage, request: HeartbeatRequest): MemberImag
   );
 }
 
-/** The static member whose place the joining one takes; undefined if there is none. */
+/** Returns the static member that the joining member replaces, if any. */
 function heldInstance(group: GroupImage, { instanceId, memberId }: HeartbeatRequest): MemberImage | undefined {
   const holderId = instanceId === undefined || instanceId === '' ? undefined : group.staticMembers.get(instanceId);
   const holder = holderId === undefined || holderId === memberId ? undefined : group.members.get(holderId);
@@ -138,7 +138,7 @@ function heldInstance(group: GroupImage, { instanceId, memberId }: HeartbeatRequ
   );
 }
 
-/** The new member gets what the old one had: nothing moves. */
+/** Transfers the old member's assignment to the new one, so that no partitions move. */
 function takeOver(plan: Plan, groupId: string, old: MemberImage, memberId: string, to: MemberDescription): void {
   const target = targetOf(plan.group(groupId), old.id);
   const { assigned, assignmentVersion } = old;
@@ -151,7 +151,7 @@ function takeOver(plan: Plan, groupId: string, old: MemberImage, memberId: strin
   );
 }
 
-// --- living ---
+// --- regular heartbeats ---
 
 function live(plan: Plan, request: HeartbeatRequest, context: AssignmentContext): HeartbeatResponse {
   const member = validMember(plan.find(request.groupId), request);
@@ -160,7 +160,7 @@ function live(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
   return settle(plan, request, isChanged, reportOf(member, request), context);
 }
 
-/** A member that names partitions for which it is ready takes no others from members that are. */
+/** A member that reports ready partitions takes over only those from other members that are ready for them. */
 function describedIn({ ready, ...request }: HeartbeatRequest): PartialDescription {
   return ready === undefined ? request : { ...request, takesWhenReady: true, ready: toTopicPartitions(keysOf(ready)) };
 }
@@ -168,18 +168,18 @@ function describedIn({ ready, ...request }: HeartbeatRequest): PartialDescriptio
 const keysOf = (partitions: readonly TopicPartitionId[]): ReadonlySet<PartitionKey> =>
   new Set(partitions.map(({ topicId, partition }) => partitionKey(topicId, partition)));
 
-/** What the request proves about what the member owns. */
+/** Returns the ownership that the request reliably reports. */
 function reportOf(member: MemberImage, { owned, appliedVersion }: HeartbeatRequest): OwnershipReport {
   if (owned === undefined) return UNKNOWN_OWNERSHIP;
-  // A heartbeat that was on its way for long, or sent twice, speaks of what was:
-  //   1. M, at version 1, says that it owns q alone. The request is slow; its node sends another.
-  //   2. p becomes free and is given to M, version 2. Then p is to move on: version 3 takes it away.
-  //   3. The first request arrives. "q alone" would confirm what M has not been told yet.
+  // A delayed or duplicated heartbeat reports stale ownership:
+  //   1. M, at version 1, reports that it owns only q. The request is slow, and its node sends another.
+  //   2. p becomes free and is assigned to M in version 2. Then p is reassigned, and version 3 revokes it.
+  //   3. The first request arrives. "Only q" would confirm a revocation that M has not seen yet.
   if (appliedVersion !== undefined && appliedVersion !== member.assignmentVersion) return UNKNOWN_OWNERSHIP;
   return new ListedPartitions(owned);
 }
 
-/** Most heartbeats report what they own and change nothing: the set is only made when it is read. */
+/** Builds the set lazily, because most heartbeats report ownership but change nothing. */
 class ListedPartitions {
   readonly kind = 'owns';
   #partitions: ReadonlySet<PartitionKey> | undefined;
@@ -192,7 +192,7 @@ class ListedPartitions {
   }
 }
 
-/** Writes down how the member describes itself, if that has changed; true if its subscription has. */
+/** Records the member's description if it has changed. Returns true if its subscription has changed. */
 function describeTo(
   plan: Plan,
   { groupId, memberId }: HeartbeatRequest,
@@ -208,7 +208,7 @@ function describeTo(
   return before === undefined || !sameSubscription(before, description);
 }
 
-/** Brings the target up to date and the member as near to it as can be. */
+/** Updates the target assignment, and reconciles the member as far as possible. */
 function settle(
   plan: Plan,
   request: HeartbeatRequest,
@@ -272,7 +272,7 @@ function leave(plan: Plan, request: HeartbeatRequest, now: Now, context: Assignm
   return gone(memberId, LEAVING_EPOCH);
 }
 
-/** A static member's place is kept until its session is over; what it was giving up is given up. */
+/** A static member keeps its assignment until its session expires. Partitions pending revocation are released. */
 function leaveForAMoment(plan: Plan, request: HeartbeatRequest): HeartbeatResponse {
   const { groupId, memberId } = request;
   const member = validMember(plan.find(groupId), request);

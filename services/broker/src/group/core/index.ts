@@ -1,4 +1,4 @@
-/** The group coordinator, pure: see group-shard.ts. */
+/** The pure core of the group coordinator. See group-shard.ts. */
 export { checkAssignment } from './assignor.js';
 export type { Assignor, AssignorInput, AssignorMember, AssignorTopic, TargetAssignment } from './assignor.js';
 export * from './group-image.js';

@@ -1,12 +1,12 @@
-/** Limits of what members and clients send, checked before anything is decided. */
+/** Limits on requests from members and clients, checked before any decision is made. */
 import { topicNameProblem } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** Ids of groups, members, instances and clients, host names and racks. */
+/** Applies to group, member, instance and client ids, hostnames and racks. */
 export const MAX_ID_LENGTH = 255;
-/** Topic names in one subscription. */
+/** Maximum number of topic names in one subscription. */
 export const MAX_TOPICS_PER_SUBSCRIPTION = 10_000;
-/** Partitions in one commit, fetch or deletion of offsets, or in a report of what is owned. */
+/** Maximum number of partitions in one offset commit, fetch or deletion, or in one ownership report. */
 export const MAX_PARTITIONS_PER_REQUEST = 100_000;
 
 export function checkGroupId(groupId: string): void {
@@ -43,7 +43,7 @@ export function checkPartitionCount(count: number): void {
   );
 }
 
-/** Bytes of a string in UTF-8; half of a surrogate pair becomes three, as encoders make it. */
+/** The UTF-8 length of a string in bytes. A lone surrogate counts as three, as it does when encoded. */
 export function utf8Length(text: string): number {
   let bytes = 0;
   for (const character of text) {

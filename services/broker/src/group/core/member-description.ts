@@ -1,4 +1,4 @@
-/** How a member describes itself: who it is, and what it wants to read. */
+/** A member's self-description: its identity and its subscription. */
 import type { MemberImage } from './group-image.js';
 
 export type MemberDescription = Pick<
@@ -16,10 +16,10 @@ export type MemberDescription = Pick<
   | 'ready'
 >;
 
-/** As much of it as a request says. */
+/** The part of a description that a request contains. */
 export type PartialDescription = Partial<MemberDescription> & Pick<MemberDescription, 'incarnation'>;
 
-/** What is absent from the request is as it was. */
+/** Fields that the request omits keep their previous values. */
 export function descriptionOf(before: MemberImage | undefined, request: PartialDescription): MemberDescription {
   return {
     instanceId: request.instanceId ?? before?.instanceId ?? '',
@@ -49,7 +49,7 @@ export function sameDescription(one: MemberDescription, other: MemberDescription
   );
 }
 
-/** What a target assignment depends on. */
+/** Compares the fields on which a target assignment depends. */
 export function sameSubscription(one: MemberDescription, other: MemberDescription): boolean {
   return (
     one.rackId === other.rackId &&

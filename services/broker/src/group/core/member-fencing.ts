@@ -1,6 +1,6 @@
 /**
- * For whom a request speaks, and whether it still may: FENCED_INSTANCE_ID (another member has taken over),
- * UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH (another stream of the member, or another epoch).
+ * Identifies the member behind a request and fences stale ones. Errors: FENCED_INSTANCE_ID (another member has taken
+ * over), UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH (a superseded stream, or the wrong epoch).
  * Protocol: docs/protocols/groups.md, sections 4 to 6.
  */
 import { BarnabasError } from '@barnabas/protocol';
@@ -9,7 +9,7 @@ import type { PartitionKey } from '../../coordinator/core/partition-key.js';
 import type { GroupImage, MemberImage } from './group-image.js';
 import type { HeartbeatRequest } from './heartbeat-request.js';
 
-/** The member that a request speaks for. */
+/** Returns the member for which the request was sent, or throws. */
 export function validMember(
   group: GroupImage | undefined,
   request: Pick<HeartbeatRequest, 'groupId' | 'memberId' | 'incarnation' | 'instanceId'>,
@@ -35,7 +35,7 @@ export function validMember(
   return member;
 }
 
-/** A stream of a member that goes on in a later one is over. */
+/** Fences a stream once the member has opened a later one. */
 export function checkIncarnation(member: MemberImage, { incarnation }: Pick<HeartbeatRequest, 'incarnation'>): void {
   if (incarnation >= member.incarnation) return;
   throw new BarnabasError(
@@ -45,7 +45,7 @@ export function checkIncarnation(member: MemberImage, { incarnation }: Pick<Hear
   );
 }
 
-/** An epoch before the member's is accepted of one that has missed no more than it can be told now. */
+/** An older epoch is accepted if the next response can convey everything that the member has missed. */
 export function checkMemberEpoch(member: MemberImage, request: HeartbeatRequest): void {
   const { memberEpoch, incarnation } = request;
   if (memberEpoch === member.epoch) return;
@@ -55,8 +55,8 @@ export function checkMemberEpoch(member: MemberImage, request: HeartbeatRequest)
 }
 
 /**
- * The answer that brought the new epoch may have been lost. But a member that owns more than the new epoch gives it
- * has missed more than an answer.
+ * The response with the new epoch may have been lost. A member that owns partitions outside its new assignment,
+ * however, has missed more than one response.
  */
 function hasMissedAnAnswer(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
   const isPrevious = memberEpoch === member.previousEpoch;
@@ -64,10 +64,10 @@ function hasMissedAnAnswer(member: MemberImage, { memberEpoch, owned }: Heartbea
 }
 
 /**
- * A client that goes on in a new stream knows what it had read of the old one. The node at its other end went on
- * without it: epochs passed, and what the client took too long to give up was given up for it. It hears now what it
- * has not any more. But what went and came back since has been read by others: it must not go on with that as if
- * nothing had happened.
+ * A client that resumes on a new stream knows only what it had read from the old one. The node serving that stream
+ * continued without it: epochs advanced, and partitions that the client was slow to revoke were revoked on its behalf.
+ * The client can be told about those now. However, a partition that was revoked and then assigned back has been
+ * consumed by other members in between, so the client must not continue with it as if nothing had happened.
  */
 function hasMissedWordAlone(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
   const givenAt = (key: PartitionKey) => member.assigned.get(key) ?? member.pendingRevocation.get(key) ?? 0;

@@ -1,4 +1,4 @@
-/** Makes the records of groups and members, so that each is written in one way. */
+/** Builders for group and member records, so that each record type is written in only one way. */
 import type { internal } from '@barnabas/protocol';
 import { toOwnedTopicPartitions, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
@@ -21,7 +21,7 @@ export function memberRecord(groupId: string, memberId: string, description: Mem
   return { type: 'member', key: { groupId, memberId }, value: memberValue(description) };
 }
 
-/** Of a member, what its record holds and no more. */
+/** Extracts exactly the fields that the member record stores. */
 export function memberValue(description: MemberDescription): internal.GroupMemberValue {
   const { instanceId, rackId, clientId, clientHost, topicNames, topicPattern } = description;
   const { rebalanceTimeoutMs, serverAssignor, incarnation, takesWhenReady, ready } = description;
@@ -63,7 +63,7 @@ export function currentAssignmentRecord(groupId: string, memberId: string, curre
   };
 }
 
-/** A member is no more. What it owned goes first: nothing is left of it that others could not take. */
+/** Deletes a member. Its current assignment goes first, so that its partitions are free for others. */
 export function memberTombstones(groupId: string, memberId: string): GroupRecord[] {
   const key = { groupId, memberId };
   return [
@@ -82,7 +82,7 @@ export function offsetTombstone(groupId: string, { topicId, partition }: TopicPa
   return { type: 'offsetCommit', key: { groupId, topicId, partition }, value: undefined };
 }
 
-/** Everything that a group without members has left. */
+/** Deletes all remaining state of an empty group. */
 export function groupTombstones(group: GroupImage): GroupRecord[] {
   return [
     ...[...group.offsets.values(), ...group.deletedTopics.values()].map((offset) => offsetTombstone(group.id, offset)),

@@ -1,4 +1,4 @@
-/** How far a member has come on its way to its target, as records say it. */
+/** A member's stored reconciliation state: its progress toward its target assignment. */
 import { internal } from '@barnabas/protocol';
 
 export type MemberState = 'stable' | 'unrevoked' | 'unreleased';

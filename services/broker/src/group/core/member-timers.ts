@@ -1,12 +1,11 @@
 /**
- * When members are given up: sessions and rebalance timeouts. The coordinator's own memory and in no
- * record: a new coordinator gives every member the whole time again.
+ * Session and rebalance timeouts of members. They are kept only in memory, so a new coordinator gives every member the
+ * full timeout again.
  *
- * Owns: deadlines. Does not own what expiry means (group-shard.ts).
+ * Owns: deadlines. Does not own: handling their expiry (group-shard.ts).
  *
- * A coordinator that stood still itself (a stopped process, a laptop's lid) finds every deadline passed
- * while the heartbeats may be waiting in its sockets: it forgives half a session before it removes
- * a member.
+ * If the coordinator itself was paused (a stopped process, a suspended laptop), every deadline has passed while
+ * heartbeats may be waiting in its sockets. It then grants half a session timeout before removing members.
  */
 import { Purgatory } from '@barnabas/common';
 import type { GroupImage, MemberImage } from './group-image.js';
@@ -20,21 +19,21 @@ export interface Expired {
   readonly kind: TimerKind;
   readonly groupId: string;
   readonly memberId: string;
-  /** Its session is not over, but it missed a heartbeat while its client seems to have joined again. */
+  /** The session has not expired, but the member missed a heartbeat and its client appears to have rejoined. */
   readonly isReplaced?: boolean;
 }
 
 interface Entry extends Expired {
   readonly deadline: number;
-  /** Of the assignment that is to be given up; only of rebalance timers. */
+  /** For rebalance timers, the version of the assignment being revoked. */
   readonly version: number;
   /** When the next heartbeat is due; only for sessions of relayed members. */
   readonly dueAt?: number;
 }
 
-/** How long one that was due waits before it is due again, where its member could not be removed. */
+/** Delay before an expired timer fires again, if its member could not be removed. */
 const RETRY_MS = 500;
-/** How late the heartbeat of a member may be whose client seems to have joined again. */
+/** Grace period for the heartbeat of a member whose client appears to have rejoined. */
 const REPLACED_GRACE_MS = 3_000;
 /** A tick that is later than this means that the coordinator was stalled, and heartbeats may be waiting. */
 const STALL_MS = 1_000;
@@ -42,7 +41,7 @@ const STALL_MS = 1_000;
 export class MemberTimers {
   readonly #entries = new Map<string, Entry>();
   readonly #purgatory = new Purgatory<Entry>();
-  /** By session: what members have asked for themselves. */
+  /** The session timeouts that members have requested, by session. */
   readonly #own = new Map<string, number>();
   /** Sessions of members whose heartbeats a node sends for a Subscribe stream. */
   readonly #relayed = new Set<string>();
@@ -50,7 +49,7 @@ export class MemberTimers {
 
   constructor(private readonly settings: GroupSettings) {}
 
-  /** From the next time on that the member is heard from, its session is as long as it asks for. */
+  /** Records the member's requested session timeout, which applies from its next `heard`. */
   promise({
     groupId,
     memberId,
@@ -64,7 +63,7 @@ export class MemberTimers {
     else this.#own.set(id, Math.min(most, Math.max(least, sessionTimeoutMs)));
   }
 
-  /** The member was heard from. */
+  /** Renews the member's session. */
   heard(groupId: string, memberId: string, now: number): void {
     const id = idOf('session', groupId, memberId);
     const own = this.#own.get(id);
@@ -74,7 +73,7 @@ export class MemberTimers {
     this.#set({ kind: 'session', groupId, memberId, version: 0, deadline, ...relayed });
   }
 
-  /** The client of a relayed member may have joined again. The next heartbeat restores the full session. */
+  /** The client of a relayed member may have rejoined. The next heartbeat restores the full session. */
   suspect(groupId: string, memberId: string, now: number): void {
     const entry = this.#entries.get(idOf('session', groupId, memberId));
     if (entry?.dueAt === undefined) return;
@@ -82,7 +81,9 @@ export class MemberTimers {
     if (deadline < entry.deadline) this.#set({ ...entry, deadline, isReplaced: true });
   }
 
-  /** The records have spoken of a member: it may have come, gone, or have partitions to give up. */
+  /**
+   * Updates the timers after a member's records have changed: it may have joined, left, or have partitions to revoke.
+   */
   follow(group: GroupImage | undefined, groupId: string, memberId: string, now: number): void {
     const member = group?.members.get(memberId);
     if (member === undefined) {
@@ -96,7 +97,7 @@ export class MemberTimers {
     this.#followRevocation(groupId, member, now);
   }
 
-  /** What is due. It stays, a little later, until its member is gone: an append may be refused. */
+  /** Returns the expired timers. They keep firing until their member is removed, because the append may be rejected. */
   expire(now: number): Expired[] {
     if (now - this.#lastSeen > this.settings.sessionTimeoutMs / 2 && this.#lastSeen !== -Infinity) this.#forgive();
     this.#lastSeen = now;

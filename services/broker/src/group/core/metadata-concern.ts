@@ -1,14 +1,14 @@
-/** Which groups a change of the metadata can concern: most changes (leaders, ISRs) concern none. */
+/** Determines which groups a metadata change may affect. Most changes, such as leaders and ISRs, affect none. */
 import type { ImageChanges, MetadataImage, TopicChange } from '@barnabas/metadata';
 import type { GroupImage } from './group-image.js';
 import { subscribesTo } from './subscription.js';
 import type { PatternTable } from './subscription.js';
 
 export class MetadataConcern {
-  /** Undefined: any group. */
+  /** If undefined, any group may be affected. */
   readonly #topicNames: readonly string[] | undefined;
 
-  /** Without changes everything may have changed. */
+  /** If `changes` is undefined, anything may have changed. */
   constructor(
     private readonly image: MetadataImage,
     changes: ImageChanges | undefined,
@@ -33,7 +33,7 @@ export class MetadataConcern {
   }
 }
 
-/** New, of another size, or with replicas elsewhere. */
+/** Whether the topic is new, or its partition count or replica placement has changed. */
 function isOfInterest({ topic, previous }: TopicChange): boolean {
   if (previous === undefined || previous.partitions.length !== topic.partitions.length) return true;
   return topic.partitions.some(({ replicas }, index) => replicas !== previous.partitions[index]?.replicas);

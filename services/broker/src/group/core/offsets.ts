@@ -1,21 +1,21 @@
 /**
- * Committed offsets: commit, fetch, delete, expire. Decides; changes nothing.
+ * Commits, fetches, deletes and expires offsets. These functions produce decisions and modify no state.
  *
- * Who may commit: a member, for partitions that it owns, at the epoch at which it was given them or a
- * later one up to its own (KIP-1251); and a client that is no member, while the group has no members
- * (a reset, or a consumer that assigns partitions to itself). So what a member commits late, after a
- * partition has gone to another, is refused, and offsets do not move back behind the new owner's back.
+ * A member may commit for partitions that it owns, using any epoch from the one in which they were assigned to it up to
+ * its current one (KIP-1251). A non-member may commit while the group is empty, as for an offset reset or a consumer
+ * with manual assignment. A late commit for a partition that has moved to another member is therefore rejected, and
+ * cannot move the new owner's offset backward.
  *
- * What is committed of a partition only grows: by how often the group has gone back, then by the offset.
+ * A partition's committed position only grows: first by the group's rewind count, then by offset.
  *
- * Offsets of a mirror's groups are copies (`mirrored`). Only their source knows whether they are still of use, so they
- * do not expire here before the topic is promoted.
+ * The offsets of a mirror's groups are copies (`mirrored`). Only the source knows whether they are still needed, so
+ * they do not expire here until the topic is promoted.
  *
- * Errors. The whole request: INVALID_GROUP_ID, INVALID_REQUEST, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID,
- * FENCED_MEMBER_EPOCH (a stream that is over), STALE_MEMBER_EPOCH (an epoch that is not the member's).
- * A partition: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, OFFSET_METADATA_TOO_LARGE, INVALID_REQUEST,
- * STALE_MEMBER_EPOCH (not this member's partition, or not yet at that epoch), POLICY_VIOLATION (a copy for a topic that
- * is no mirror).
+ * Request errors: INVALID_GROUP_ID, INVALID_REQUEST, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, FENCED_MEMBER_EPOCH (a
+ * superseded stream), STALE_MEMBER_EPOCH (not the member's epoch).
+ * Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, OFFSET_METADATA_TOO_LARGE, INVALID_REQUEST,
+ * STALE_MEMBER_EPOCH (the member does not own the partition, or did not yet at that epoch), POLICY_VIOLATION (a
+ * mirrored offset for a topic that is not a mirror).
  */
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
@@ -38,7 +38,7 @@ import type { AssignmentContext } from './target-assignment.js';
 import { addPending, checkTransaction, expireTransactions, pendingPartitions, unstable } from './transactions.js';
 import type { OffsetTransaction } from './transactions.js';
 
-/** Who asks. Empty member id and an epoch of -1: a client that is no member. */
+/** Identifies the caller. A non-member sends an empty member id and epoch -1. */
 export interface MemberClaim {
   readonly groupId: string;
   readonly memberId: string;
@@ -49,22 +49,22 @@ export interface MemberClaim {
 
 export interface OffsetToCommit extends TopicPartitionId {
   readonly offset: number;
-  /** Of the last record consumed; -1: not known. */
+  /** Leader epoch of the last consumed record, or -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
-  /** How often the group has gone back in the partition, as the committer counts; undefined: as is committed. */
+  /** The committer's count of the group's rewinds in this partition. If undefined, the stored count is used. */
   readonly rewinds?: number | undefined;
-  /** The committer does not count: the last commit wins, as in Kafka. */
+  /** The committer does not count rewinds, so the last commit wins, as in Kafka. */
   readonly replaces?: boolean | undefined;
-  /** A copy of what is committed in the cluster that the topic mirrors; of clients that are no members. */
+  /** A copy of an offset committed in the mirror's source cluster. Only for non-members. */
   readonly mirrored?: boolean | undefined;
 }
 
 export interface CommitRequest extends MemberClaim {
   readonly offsets: readonly OffsetToCommit[];
-  /** Commit them with this transaction; undefined: now. */
+  /** The transaction with which the offsets are committed. If undefined, they are committed immediately. */
   readonly transaction?: OffsetTransaction | undefined;
-  /** The producer of the transaction does not know for which member it commits. */
+  /** The transactional producer does not know for which member it is committing. */
   readonly forAnyMember?: boolean | undefined;
 }
 
@@ -73,24 +73,24 @@ export interface PartitionOutcome extends TopicPartitionId {
 }
 
 export interface FetchOffsetsRequest extends MemberClaim {
-  /** Absent: everything that the group has committed. */
+  /** If absent, all of the group's committed offsets are returned. */
   readonly partitions?: readonly TopicPartitionId[];
-  /** As for a member: no offsets that an open transaction may change. */
+  /** Withhold offsets that an open transaction may change, as is always done for members. */
   readonly requireStable?: boolean;
 }
 
 export interface FetchedOffset extends TopicPartitionId {
-  /** -1: nothing is committed. */
+  /** -1 if no offset is committed. */
   readonly offset: number;
   readonly leaderEpoch: number;
   readonly metadata: string;
   readonly commitTimestampMs: number;
-  /** How often the group has gone back in the partition; 0 where nothing is committed. */
+  /** How many times the group has rewound in this partition, or 0 if no offset is committed. */
   readonly rewinds: number;
   readonly mirrored?: boolean | undefined;
-  /** Nothing is committed, and the group had read a topic of the same name that was deleted. */
+  /** No offset is committed, but the group had consumed a deleted topic of the same name. */
   readonly recreated?: boolean | undefined;
-  /** Why it cannot be told now. */
+  /** Set if the offset is currently unavailable. */
   readonly error?: BarnabasError;
 }
 
@@ -141,13 +141,13 @@ export function commitOffsets(
   return outcomes;
 }
 
-/** Who resets offsets does not know how often others have gone back, and always has its way. */
+/** A reset does not know the group's rewind count but must always take effect, so the count is derived here. */
 function rewindsOfReset({ offset }: { readonly offset: number }, before: Place | undefined): number {
   if (before === undefined) return 0;
   return offset < before.offset ? Math.min(MAX_INT32, before.rewinds + 1) : before.rewinds;
 }
 
-/** `left`: the group also where nothing but deleted topics is left of it. */
+/** `left` is the group's image even if only its deleted topics remain. */
 export function fetchOffsets(
   group: GroupImage | undefined,
   request: FetchOffsetsRequest,
@@ -161,7 +161,7 @@ export function fetchOffsets(
     if (request.memberEpoch !== member.epoch) throw staleEpoch(member, request.memberEpoch);
   }
   const wanted = request.partitions ?? [...(group?.offsets.values() ?? [])];
-  // A member would start to read there, which a pending commit may change; other clients only show the offset.
+  // A member would start reading at an offset that a pending commit may change. Other clients only display it.
   const pending =
     request.memberId === '' && request.requireStable !== true ? NOTHING_PENDING : pendingPartitions(group);
   let readBefore: ReadonlySet<string> | undefined;
@@ -181,7 +181,7 @@ export function fetchOffsets(
   });
 }
 
-/** Names of topics that the group had read and that are gone. Of a deletion that no coordinator has seen offsets are left. */
+/** Names of deleted topics that the group had consumed. A deletion that no coordinator saw leaves ordinary offsets. */
 function* deletedTopics(group: GroupImage, topics: MetadataImage['topics']): Generator<string> {
   for (const { topic } of group.deletedTopics.values()) yield topic;
   for (const { topic, topicId } of group.offsets.values()) if (topics.withId(topicId) === undefined) yield topic;
@@ -191,8 +191,8 @@ const NOTHING_PENDING: ReadonlySet<PartitionKey> = new Set();
 const NOTHING_COMMITTED = { offset: -1, leaderEpoch: -1, metadata: '', commitTimestampMs: -1, rewinds: 0 } as const;
 
 /**
- * GROUP_ID_NOT_FOUND for the request; GROUP_SUBSCRIBED_TO_TOPIC for a partition that members may be reading. `isRead`:
- * whether members do who assign themselves.
+ * Throws GROUP_ID_NOT_FOUND, and returns GROUP_SUBSCRIBED_TO_TOPIC for a partition that members may be consuming.
+ * `isRead` tells whether members that assign themselves consume the topic.
  */
 export function deleteOffsets(
   plan: Plan,
@@ -218,10 +218,10 @@ export function deleteOffsets(
 }
 
 /**
- * Takes away what has been of no use for offsets.retention.minutes: offsets of topics that no member of the
- * group subscribes to, counted from their commit or from when the last member left, whichever is later;
- * and then the group itself, once it has neither members nor offsets. For what was copied to a mirror the time begins
- * when the topic is found to be promoted: the group may have been quiet for longer, and had no way to come here before.
+ * Expires state that has been unused for offsets.retention.minutes. Offsets of topics with no subscribed member expire
+ * first, counted from their commit or from when the last member left, whichever is later. The group itself expires once
+ * it has neither members nor offsets. For mirrored offsets, retention starts when the topic is seen to be promoted,
+ * because the group may have been idle for longer and could not move to this cluster earlier.
  */
 export function expireOffsets(plan: Plan, groupId: string, now: Now, context: AssignmentContext): void {
   for (const deleted of plan.findLeft(groupId)?.deletedTopics.values() ?? []) {
@@ -249,8 +249,8 @@ export function expireOffsets(plan: Plan, groupId: string, now: Now, context: As
 }
 
 /**
- * Offsets of topics that have been deleted do not count any more. That the group had read them is kept: of a topic that is
- * made anew under the same name it would otherwise skip what is written before it comes back.
+ * Removes the offsets of deleted topics, but remembers that the group consumed them. Otherwise, if a topic were
+ * recreated under the same name, the group would skip the records written before it returns.
  */
 export function forgetTopics(plan: Plan, groupId: string, isDeleted: (topicId: string) => boolean): void {
   const kept = new Set<string>();
@@ -280,7 +280,7 @@ function committer(group: GroupImage | undefined, request: CommitRequest): Membe
   return member;
 }
 
-/** A partition that the member owns, or is about to give up, at an epoch at which it was the member's. */
+/** Throws unless the member owns the partition or is revoking it, and already owned it at the request's epoch. */
 function checkOwnership(member: MemberImage, { memberEpoch }: CommitRequest, at: TopicPartitionId): void {
   const key = partitionKey(at.topicId, at.partition);
   const since = member.assigned.get(key) ?? member.pendingRevocation.get(key);

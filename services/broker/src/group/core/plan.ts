@@ -1,9 +1,9 @@
 /**
- * A decision in the making. Deciding changes nothing: a plan sees the groups as its own records would
- * make them, and only replaying those records, once they are appended, changes the shard.
+ * Builds a decision. Planning modifies no state: a plan sees the groups as its records would leave them, and the shard
+ * changes only when those records are appended and replayed.
  *
- * Records are in an order in which every prefix is a sound state that the next decision goes on from:
- * a log may cut a large decision into several batches and die between two of them.
+ * Records are ordered so that every prefix is a consistent state from which the next decision can continue, because a
+ * large decision may be split into batches and the broker may crash between them.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { applyRecord, applyTo, groupIdOf } from './apply-record.js';
@@ -11,20 +11,20 @@ import { emptyGroup, isGone } from './group-image.js';
 import type { GroupImage } from './group-image.js';
 import type { GroupRecord } from './record.js';
 
-/** Members that would learn something if they sent a heartbeat now. */
+/** Members that would receive an update if they sent a heartbeat now. */
 export interface Nudge {
   readonly groupId: string;
   readonly memberIds: readonly string[];
 }
 
 export interface Decision<R> {
-  /** To be appended in order, then replayed; the answer waits until they are committed. */
+  /** Appended in order, then replayed. The response waits until they are committed. */
   readonly records: readonly GroupRecord[];
   readonly response: R;
   readonly nudges: readonly Nudge[];
 }
 
-/** What a part of a request is refused with; anything but a typed error is a fault of this program and passes on. */
+/** Returns the error for one part of a request. Anything other than a BarnabasError is a bug, and is rethrown. */
 export function refusalOf(error: unknown): BarnabasError {
   if (error instanceof BarnabasError) return error;
   throw error;
@@ -39,13 +39,13 @@ export class Plan {
 
   constructor(private readonly groups: Groups) {}
 
-  /** The group as the plan leaves it; undefined where there is none. */
+  /** Returns the group with the plan's records applied, or undefined if it does not exist. */
   find(groupId: string): GroupImage | undefined {
     const group = this.findLeft(groupId);
     return group === undefined || isGone(group) ? undefined : group;
   }
 
-  /** Also where nothing is left but which deleted topics it had read. */
+  /** Like `find`, but also returns a group of which only its deleted topics remain. */
   findLeft(groupId: string): GroupImage | undefined {
     return this.#drafts.get(groupId) ?? this.groups.get(groupId);
   }
@@ -71,7 +71,7 @@ export class Plan {
   }
 }
 
-/** What records make of a set of groups; groups of which nothing is left go. */
+/** Applies a record to a set of groups, and removes a group that has no state left. */
 export function replayInto(groups: Map<string, GroupImage>, record: GroupRecord): GroupImage | undefined {
   const groupId = groupIdOf(record);
   const before = groups.get(groupId);

@@ -1,10 +1,10 @@
 /**
- * The range assignor: each topic by itself, its partitions in contiguous ranges over its subscribers
- * in order. Topics with equally many partitions and the same subscribers are divided alike, so that
- * a member gets the partitions of all of them that belong together (co-partitioning).
+ * The range assignor. It divides each topic's partitions into contiguous ranges over the topic's sorted subscribers.
+ * Topics with the same partition count and subscribers are divided identically, so a member gets the matching
+ * partitions of all of them (co-partitioning).
  *
- * Balanced within one for each topic, not over all topics; sticky only as far as the order of members
- * is (a member that comes or goes moves the borders of the ranges behind it). Racks do not count.
+ * Assignments are balanced to within one partition per topic, but not across topics. They are sticky only while the
+ * member order is stable: a member that joins or leaves shifts the ranges after it. Racks are ignored.
  */
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';

@@ -1,42 +1,42 @@
 /**
- * How a member gets from what it owns to what it is to own (KIP-848, "current assignment"). Pure: a
- * member, its target and who owns what, to the member's next assignment.
+ * Reconciles a member's current assignment with its target (KIP-848). A pure function from the member, its target and
+ * the current owners to the member's next assignment.
  *
- *   state       means                                          left when
- *   stable      has all that the target of its epoch gives it   the target epoch moves on
- *   unrevoked   was told to give partitions up                  it confirms; or is fenced for being late
- *   unreleased  waits for partitions that others own            they are free; or the target epoch moves on
+ *   state       meaning                                        ends when
+ *   stable      owns the whole target of its epoch             the target epoch advances
+ *   unrevoked   has been told to revoke partitions             it confirms, or is fenced for being late
+ *   unreleased  waits for partitions that others own           they are released, or the target epoch advances
  *
- * Only what moves stops: what is in the old and the new target is kept throughout. A partition is given
- * only when no member owns it, and its owner owns it until it has confirmed to have let it go, or is
- * removed from the group. That is the whole of the safety argument; epochs order what members say.
+ * Rebalancing is incremental: partitions in both the old and the new target are kept throughout. Safety rests on one
+ * rule: a partition is assigned only when it has no owner, and a member owns it until it confirms the revocation or is
+ * removed from the group. Epochs serve to order members' requests.
  *
- * The member's epoch becomes the target's when it has nothing left to give up. Until then it stays, so
- * that what it commits for what it still owns is accepted.
+ * A member advances to the target epoch once it has nothing left to revoke. Until then it keeps its epoch, so that its
+ * commits for the partitions it still owns are accepted.
  */
 import type { OwnedPartitions, PartitionKey } from '../../coordinator/core/partition-key.js';
 import type { MemberState } from './member-state.js';
 
-/** What the member has said about what it owns. */
+/** A member's report of the partitions that it owns. */
 export type OwnershipReport =
-  /** Nothing that counts. */
+  /** There is no usable report. */
   | { readonly kind: 'unknown' }
-  /** It has applied the assignment in force, and owns this. */
+  /** The member has applied its current assignment and owns these partitions. */
   | { readonly kind: 'owns'; readonly partitions: ReadonlySet<PartitionKey> };
 
 export const UNKNOWN_OWNERSHIP: OwnershipReport = { kind: 'unknown' };
-/** The member has just joined, or joined again. */
+/** The report of a member that has just joined or rejoined. */
 export const OWNS_NOTHING: OwnershipReport = { kind: 'owns', partitions: new Set() };
 
 export interface Reconciliation {
   readonly target: ReadonlySet<PartitionKey>;
   readonly targetEpoch: number;
   readonly report: OwnershipReport;
-  /** Who owns a partition now, also while giving it up. */
+  /** Returns a partition's current owner, including during revocation. */
   readonly ownerOf: (partition: PartitionKey) => string | undefined;
 }
 
-/** What a current-assignment record holds. */
+/** The contents of a current-assignment record. */
 export interface CurrentAssignment {
   readonly epoch: number;
   readonly previousEpoch: number;
@@ -46,12 +46,12 @@ export interface CurrentAssignment {
   readonly assignmentVersion: number;
 }
 
-/** A member, of whatever kind. */
+/** A member of either a consumer group or a streams group. */
 export interface Reconciled extends CurrentAssignment {
   readonly id: string;
 }
 
-/** The same object when there is nothing to do. */
+/** Returns `member` itself if nothing changes. */
 export function reconcile(member: Reconciled, input: Reconciliation): CurrentAssignment {
   switch (member.state) {
     case 'unrevoked':
@@ -90,7 +90,7 @@ function mayOwn(report: OwnershipReport, key: PartitionKey): boolean {
   return report.kind === 'unknown' || report.partitions.has(key);
 }
 
-/** A new version where what the member owns has changed; the member itself where nothing has. */
+/** Bumps the assignment version if ownership has changed. Returns `member` itself if nothing has changed. */
 function versioned(member: Reconciled, to: Omit<CurrentAssignment, 'assignmentVersion'>): CurrentAssignment {
   const isSameOwned =
     sameOwned(member.assigned, to.assigned) && sameOwned(member.pendingRevocation, to.pendingRevocation);

@@ -8,7 +8,7 @@ import type { GroupImage } from './group-image.js';
 import type { HeartbeatRequest } from './heartbeat-request.js';
 import { descriptionOf, sameSubscription } from './member-description.js';
 
-/** The ids of the members that the joining client may have been before. */
+/** Returns the ids of the members that may be earlier sessions of the joining client. */
 export function possiblePredecessors(group: GroupImage | undefined, request: HeartbeatRequest): string[] {
   if (group === undefined || request.isRelayed !== true || group.members.has(request.memberId)) return [];
   const joining = descriptionOf(undefined, { ...request, ready: [] });

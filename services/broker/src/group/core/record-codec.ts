@@ -1,15 +1,15 @@
 /**
- * Records of __consumer_offsets as bytes: a type number (2 bytes, big-endian) and a protobuf message
- * as key, a protobuf message or null as value. Keys are what compaction compares, so equal facts must
- * have equal bytes: fields are written in order of their numbers, and none twice.
+ * Encoding of __consumer_offsets records. The key is a type number (2 bytes, big-endian) followed by a protobuf
+ * message, and the value is a protobuf message or null. Compaction compares keys, so their encoding must be canonical:
+ * each field is written once, in field number order.
  *
- * A type or a message that does not decode is refused (CORRUPT_MESSAGE): a coordinator that guessed
- * would forget commits. Type numbers are in group_record.proto.
+ * An unknown type or undecodable message throws CORRUPT_MESSAGE, because a coordinator that guessed would lose commits.
+ * The type numbers are listed in group_record.proto.
  */
 import { BarnabasError, internal } from '@barnabas/protocol';
 import type { GroupRecord, GroupRecordType } from './record.js';
 
-/** As in the log. */
+/** A record as stored in the log. */
 export interface EncodedGroupRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;

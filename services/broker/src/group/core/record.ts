@@ -1,6 +1,6 @@
 /**
- * Records of __consumer_offsets: one type for each fact. A record without a value is a tombstone.
- * What each does to a group: apply-record.ts. Bytes: record-codec.ts.
+ * The record types of __consumer_offsets, one for each piece of state. A record without a value is a tombstone.
+ * apply-record.ts applies them to a group, and record-codec.ts encodes them.
  */
 import type { internal } from '@barnabas/protocol';
 

@@ -1,16 +1,16 @@
-/** What the operator has set, as far as groups depend on it: Kafka's keys, in camel case, with Kafka's defaults. */
+/** Broker configuration for groups. These are Kafka's keys in camel case, with Kafka's defaults. */
 import type { Assignor } from './assignor.js';
 import { rangeAssignor } from './range-assignor.js';
 import { uniformAssignor } from './uniform-assignor.js';
 
 export interface GroupSettings {
-  /** group.consumer.session.timeout.ms: a member silent for this long is removed. */
+  /** group.consumer.session.timeout.ms: a member that sends no heartbeat for this long is removed. */
   readonly sessionTimeoutMs: number;
-  /** group.consumer.heartbeat.interval.ms: how often members are to be heard from. */
+  /** group.consumer.heartbeat.interval.ms: how often members should send heartbeats. */
   readonly heartbeatIntervalMs: number;
-  /** What the operator has set for one group; absent: nothing. */
+  /** Returns the values with per-group overrides applied. If absent, there are no overrides. */
   readonly paceOf?: (groupId: string) => Pick<GroupSettings, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>;
-  /** group.consumer.max.size: members that one group may have. */
+  /** group.consumer.max.size: the maximum number of members in a group. */
   readonly maxSize: number;
   /** group.consumer.assignors: the first is the default. */
   readonly assignors: readonly Assignor[];
@@ -20,15 +20,15 @@ export interface GroupSettings {
   readonly offsetsRetentionCheckIntervalMs: number;
   /** offset.metadata.max.bytes. */
   readonly offsetMetadataMaxBytes: number;
-  /** group.initial.rebalance.delay.ms: where members assign, how long the first waits for others. */
+  /** group.initial.rebalance.delay.ms: how long the first member of a classic group waits for others. */
   readonly initialRebalanceDelayMs: number;
-  /** group.min.session.timeout.ms: the shortest session that such a member may ask for. */
+  /** group.min.session.timeout.ms: the shortest session timeout that a classic member may request. */
   readonly minSessionTimeoutMs: number;
   /** group.max.session.timeout.ms. */
   readonly maxSessionTimeoutMs: number;
   /** Longest rebalance timeout that a member may ask for (max.poll.interval.ms of its client). */
   readonly maxRebalanceTimeoutMs: number;
-  /** Of groups whose members work on tasks: group.streams.* with streams.* of one group. */
+  /** Settings of a streams group: group.streams.*, overridden by the group's own streams.* keys. */
   readonly streamsOf: (groupId: string) => StreamsSettings;
 }
 
@@ -38,15 +38,15 @@ export interface StreamsSettings {
   readonly maxSize: number;
   /** How long the first member waits for others. */
   readonly initialRebalanceDelayMs: number;
-  /** Copies of the state of each task. */
+  /** Number of standby copies of each task's state. */
   readonly standbyReplicas: number;
-  /** How often members tell how much of a task's state they have. */
+  /** How often members report their task offsets. */
   readonly taskOffsetIntervalMs: number;
-  /** With no more than so many records of state to fetch a member can take a task over. */
+  /** A member can take over a task if it has at most this many records of state left to restore. */
   readonly acceptableRecoveryLag: number;
 }
 
-/** How often members of a group are to be heard from, and when they are given up. */
+/** A group's heartbeat interval and session timeout. */
 export function paceOf(settings: GroupSettings, groupId: string): ReturnType<NonNullable<GroupSettings['paceOf']>> {
   return settings.paceOf?.(groupId) ?? settings;
 }

@@ -1,10 +1,10 @@
 /**
- * What members subscribe to, seen against the metadata: topics by name and by pattern, their partitions
- * and racks, and one number that says whether any of it has changed.
+ * Resolves members' subscriptions against the metadata: topics by name and pattern, their partitions and racks, and a
+ * hash that detects changes to any of these.
  *
- * Resolved patterns are no records: pattern and metadata give them, at any coordinator. That two
- * coordinators have seen different metadata shows in the hash, which is a record: it differs, and the
- * group gets a new assignment.
+ * The topics that match a pattern are not persisted, since any coordinator can derive them from the metadata. The hash
+ * is persisted. If a coordinator sees different metadata than its predecessor, the hash differs and the group gets a
+ * new assignment.
  */
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { isInternalTopic } from '@barnabas/metadata';
@@ -15,14 +15,14 @@ import type { GroupImage, MemberImage } from './group-image.js';
 
 type Subscription = Pick<MemberImage, 'topicNames' | 'topicPattern'>;
 
-/** Topics that a member's subscription means, in order of their ids. */
+/** The topics that each member's subscription resolves to, sorted by id. */
 export interface ResolvedSubscriptions {
   readonly topicIdsOf: (member: Subscription) => ReadonlySet<string>;
   readonly topics: ReadonlyMap<string, AssignorTopic>;
   readonly hash: number;
 }
 
-/** Patterns in use, with the topics that they match in the newest image seen. */
+/** The patterns in use, with the topics that they match in the latest image. */
 export class PatternTable {
   readonly #patterns = new Map<string, { readonly pattern: NameMatcher; topics: ResolvedTopics }>();
 
@@ -41,7 +41,7 @@ export class PatternTable {
     return entry.topics.matched;
   }
 
-  /** Forgets all patterns but `sources`, those that members still use. */
+  /** Drops all patterns except `sources`, those that members still use. */
   retain(sources: ReadonlySet<string>): void {
     for (const source of this.#patterns.keys()) if (!sources.has(source)) this.#patterns.delete(source);
   }
@@ -63,14 +63,14 @@ function storedPattern(source: string): NameMatcher {
 
 interface ResolvedTopics {
   readonly idsByName: MetadataImage['topics']['idsByName'] | undefined;
-  /** Names seen, and whether they match: a name's verdict never changes. */
+  /** Caches whether each name matches, which never changes. */
   readonly verdicts: ReadonlyMap<string, boolean>;
   readonly matched: ReadonlySet<string>;
 }
 
 const NOTHING_RESOLVED: ResolvedTopics = { idsByName: undefined, verdicts: new Map(), matched: new Set() };
 
-/** Tests only names that are new. `idsByName` changes with no other event than a topic's coming or going. */
+/** Tests only new names. `idsByName` changes only when a topic is created or deleted. */
 function resolved(pattern: NameMatcher, before: ResolvedTopics, { topics }: MetadataImage): ResolvedTopics {
   if (before.idsByName === topics.idsByName) return before;
   const verdicts = new Map<string, boolean>();
@@ -90,7 +90,7 @@ export function resolveSubscriptions(
 ): ResolvedSubscriptions {
   const sets = new Map<string, ReadonlySet<string>>();
   const topicIdsOf = (member: Subscription): ReadonlySet<string> => {
-    // Members of a group mostly subscribe alike: one set serves them all.
+    // Members usually have identical subscriptions, so they share one set.
     const id = JSON.stringify([member.topicNames, member.topicPattern]);
     const known = sets.get(id) ?? topicIds(member, image, patterns);
     sets.set(id, known);
@@ -106,7 +106,7 @@ export function resolveSubscriptions(
   return { topicIdsOf, topics, hash: hashOf(topics) };
 }
 
-/** Whether a member's subscription speaks of the topic, whether the topic exists or not. */
+/** Whether a member's subscription covers the topic, whether or not the topic exists. */
 export function subscribesTo(
   member: Subscription,
   topicName: string,
@@ -137,7 +137,7 @@ class TopicView implements AssignorTopic {
     readonly brokers: MetadataImage['brokers'],
   ) {}
 
-  /** Of the count of partitions and their racks. */
+  /** Hash of the partition count and the partitions' racks. */
   get hash(): number {
     this.#hash ??= this.#makeHash();
     return this.#hash;
@@ -173,7 +173,7 @@ class TopicView implements AssignorTopic {
   }
 }
 
-/** Topics change rarely, and groups ask for what they hold at every change of their members. */
+/** Cached, because topics rarely change but are examined on every membership change. */
 const views = new WeakMap<TopicImage, TopicView>();
 
 function viewOf(topic: TopicImage, image: MetadataImage): TopicView {
@@ -184,7 +184,7 @@ function viewOf(topic: TopicImage, image: MetadataImage): TopicView {
   return view;
 }
 
-/** Of ids, counts of partitions and racks; 0 for nothing. 53 bits, so that it is a safe integer. */
+/** Hashes topic ids, partition counts and racks to 53 bits, a safe integer. Returns 0 if there are no topics. */
 function hashOf(topics: ReadonlyMap<string, TopicView>): number {
   if (topics.size === 0) return 0;
   const hash = new Hash();
@@ -192,7 +192,7 @@ function hashOf(topics: ReadonlyMap<string, TopicView>): number {
   return hash.value();
 }
 
-/** The same; never 0. */
+/** The same hash, of a string. Never 0. */
 export function hashOfText(text: string): number {
   const hash = new Hash();
   hash.add(text);
@@ -217,7 +217,7 @@ class Hash {
     high = Math.imul(high ^ (high >>> 16), 2_246_822_507) ^ Math.imul(low ^ (low >>> 13), 3_266_489_909);
     low = Math.imul(low ^ (low >>> 16), 2_246_822_507) ^ Math.imul(high ^ (high >>> 13), 3_266_489_909);
     const value = 0x1_0000_0000 * (0x1f_ffff & low) + (high >>> 0);
-    // 0 is taken: it says that nothing is subscribed to.
+    // 0 is reserved for an empty subscription.
     return value === 0 ? 1 : value;
   }
 }

@@ -1,25 +1,25 @@
 /**
- * Members that need state for a partition, such as those of a stream processor, fetch it first and then take the
- * partition over: until they say that they are ready, a target leaves it with the member that has it, if that one has
- * said so of itself. So nobody waits while state is fetched, and partitions that nobody has the state for are divided at
- * once.
+ * Supports members that need state for a partition, such as stream processors. They restore the state first and then
+ * take the partition over. Until the new owner reports that it is ready, the target leaves the partition with its
+ * current owner, provided that owner has reported being ready for it. Processing therefore continues while state is
+ * restored. Partitions for which no member has state are assigned immediately.
  *
- * What an assignor gives is never divided otherwise. A member may need partitions of one number together, such as those
- * of two topics that it joins, and reads wrongly with a part of them. So those that an assignor gives to one member stay
- * where they are only if one other member has them all, and go as soon as the new one is ready for them all.
+ * Partitions that the assignor places together are never split. A member may need all partitions with the same number,
+ * for example to join two topics, and would compute wrong results with only some of them. Such a set stays behind only
+ * if a single other member has all of it, and moves as soon as the new owner is ready for all of it.
  */
 import { fromTopicPartitions, parsePartitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
 import type { AssignorInput, TargetAssignment } from './assignor.js';
 import type { GroupImage } from './group-image.js';
 
-/** What the member that a target is made for can take over. */
+/** The partitions that the member which triggered the new target is ready to take over. */
 export interface Ready {
   readonly memberId: string;
   readonly partitions: ReadonlySet<PartitionKey>;
 }
 
-/** The assignment without the moves that their new owners are not ready for. */
+/** Returns the assignment without the moves for which the new owners are not ready. */
 export function leaveWithOwners(
   group: GroupImage,
   input: AssignorInput,
@@ -59,7 +59,7 @@ function byNumber(keys: ReadonlySet<PartitionKey>): Iterable<readonly PartitionK
   return groups.values();
 }
 
-/** Who is to own each partition until now, or still owns it, among the members that subscribe to it. */
+/** Each partition's holder among its subscribers: the member that has it as a target, or else its current owner. */
 function holders(group: GroupImage, { members }: AssignorInput): ReadonlyMap<PartitionKey, string> {
   const holderOf = new Map<PartitionKey, string>();
   for (const { id, target, topicIds } of members) {

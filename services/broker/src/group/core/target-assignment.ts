@@ -1,9 +1,9 @@
 /**
- * Gives a group a new epoch and a target assignment where members, subscriptions or topics ask for it.
+ * Bumps a group's epoch and computes a new target assignment when its members, subscriptions or topics change.
  *
- * Record order: the group's epoch first, the target's epoch last. Cut anywhere between, the group's
- * epoch is ahead of the target's, and the next decision makes the target again. A half-written
- * target does no harm: a partition is given only when no member owns it (reconciliation.ts).
+ * The group epoch is written first and the target epoch last. If the write is interrupted, the group epoch is ahead of
+ * the target epoch and the next decision recomputes the target. A partially written target is harmless, because a
+ * partition is assigned only when it has no owner (reconciliation.ts).
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
@@ -25,16 +25,16 @@ export interface AssignmentContext {
   readonly image: MetadataImage;
 }
 
-/** What makes a new target necessary. */
+/** The reason for refreshing the target. */
 export type Occasion =
-  /** Members or their subscriptions are others than those that the group's epoch stands for. */
+  /** The members or their subscriptions have changed since the group epoch was set. */
   | 'changed'
-  /** The metadata may be. */
+  /** The metadata may have changed. */
   | 'look'
-  /** Nothing, unless a decision before this one was cut off. */
+  /** Nothing has changed. The target is refreshed only if an earlier decision was interrupted. */
   | 'none';
 
-/** Brings the group's epoch and target assignment in step with members and metadata. */
+/** Brings the group epoch and target assignment up to date with the members and the metadata. */
 export function refreshTarget(
   plan: Plan,
   groupId: string,
@@ -95,7 +95,7 @@ export function checkAssignorName(name: string, { assignors }: GroupSettings): v
   );
 }
 
-/** Whether a topic that has changed concerns the group. */
+/** Whether a topic change affects the group. */
 export function isConcerned(group: GroupImage, { image, patterns }: AssignmentContext): boolean {
   return (
     group.members.size > 0 &&

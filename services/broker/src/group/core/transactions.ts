@@ -1,13 +1,13 @@
 /**
- * Offsets that a producer commits within its transaction (KIP-447): kept aside until the transaction is
- * decided, then committed or forgotten. Decides; changes nothing.
+ * Transactional offset commits (KIP-447). The offsets stay pending until the transaction is decided, and are then
+ * committed or discarded. These functions produce decisions and modify no state.
  *
- * A group remembers the producer's epoch after the transaction, so that what is late of it is refused and
- * nothing can stay pending for ever. While offsets of a partition are pending, members that ask where to
- * begin hear UNSTABLE_OFFSET_COMMIT.
+ * The group remembers the producer's epoch after the transaction, so that delayed commits are rejected and nothing
+ * stays pending forever. While a partition has pending offsets, members that fetch its offset get
+ * UNSTABLE_OFFSET_COMMIT.
  *
- * A producer that goes on is kept: in its next epoch it commits offsets without asking its coordinator first, which has
- * noted the group.
+ * A producer that continues is "kept": in its next epoch it may commit offsets without verification, because its
+ * transaction coordinator has recorded the group.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -20,13 +20,13 @@ import { offsetCommitRecord } from './member-records.js';
 import type { Plan } from './plan.js';
 import type { GroupRecord } from './record.js';
 
-/** Whose transaction it is. */
+/** Identifies a transaction by its producer. */
 export interface OffsetTransaction {
   readonly producerId: number;
   readonly producerEpoch: number;
 }
 
-/** How long a group remembers a producer without offsets; Kafka's producer.id.expiration.ms. */
+/** How long a group remembers a producer that has no pending offsets. Kafka's producer.id.expiration.ms. */
 const MEMORY_MS = 86_400_000;
 
 /** Throws INVALID_PRODUCER_EPOCH for a transaction that has ended here. */
@@ -43,7 +43,7 @@ export function checkTransaction(
   );
 }
 
-/** Keeps the offsets for the transaction, beside those that it has already. */
+/** Adds offsets to those already pending in the transaction. */
 export function addPending(
   plan: Plan,
   groupId: string,
@@ -62,7 +62,7 @@ export function addPending(
   plan.add(transactionRecord({ groupId, producerId }, { producerEpoch, isKept }, [...byPartition.values()], now));
 }
 
-/** Whether the producer need not ask its coordinator before it commits offsets in this epoch. */
+/** Whether the producer may commit offsets in this epoch without verification by its coordinator. */
 export function isKept(group: GroupImage | undefined, { producerId, producerEpoch }: OffsetTransaction): boolean {
   const known = group?.transactions.get(producerId);
   return known?.producerEpoch === producerEpoch && known.isKept;
@@ -70,11 +70,11 @@ export function isKept(group: GroupImage | undefined, { producerId, producerEpoc
 
 export interface TransactionEnd extends OffsetTransaction {
   readonly committed: boolean;
-  /** The producer goes on with this epoch. */
+  /** The producer continues with this epoch. */
   readonly keepsPartitions: boolean;
 }
 
-/** The transaction has ended; `producerEpoch` is the one after it. Told again, it changes nothing. Returns `isKept`. */
+/** Completes a transaction. `producerEpoch` is the epoch after it. Idempotent. Returns `isKept`. */
 export function endTransaction(plan: Plan, groupId: string, end: TransactionEnd, now: Now): boolean {
   const { producerId, producerEpoch, committed, keepsPartitions } = end;
   const group = plan.group(groupId);

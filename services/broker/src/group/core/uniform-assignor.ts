@@ -1,16 +1,16 @@
 /**
- * The uniform assignor, the default. In order of weight:
- *   1  every partition has one owner, who subscribes to its topic
- *   2  balance: no member could take over a partition, directly or through a chain of others, from a
- *      member that has at least two more. Where all subscribe alike this is "within one".
- *   3  stickiness: a partition moves only where 1 and 2 ask for it
- *   4  racks: what must be placed goes to members in a rack that has a replica, as far as 2 allows
+ * The uniform assignor, which is the default. Its goals, in priority order:
+ *   1  every partition has one owner, which subscribes to its topic
+ *   2  balance: no member could take a partition, directly or through a chain of other members, from a member
+ *      that has at least two more. With identical subscriptions, loads differ by at most one.
+ *   3  stickiness: a partition moves only if 1 or 2 requires it
+ *   4  racks: unassigned partitions go to members in a rack that has a replica, as far as 2 allows
  *
- * How: keep what members have (as far as it exists and is subscribed to); place the rest, hardest to
- * place first, at the emptiest member that may have it, one in its rack before others; then, as long as
- * there is a chain from a fuller member to one with at least two less, shift one partition along it.
- * Each shift lowers the sum of squares of the loads, so it ends; with chains, and not only direct
- * moves, it ends in the best balance there is (a load-balancing semi-matching has no cost-reducing path).
+ * The algorithm keeps members' existing partitions, if they still exist and are subscribed to. It places the rest, most
+ * constrained first, on the least loaded eligible member, preferring one in the partition's rack. Then, while there is
+ * a chain from one member to another with at least two fewer partitions, it shifts one partition along that chain. Each
+ * shift lowers the sum of squared loads, so it terminates. Because it uses chains and not only direct moves, the final
+ * balance is optimal (a load-balancing semi-matching has no cost-reducing path).
  */
 import { parsePartitionKey, partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
@@ -29,7 +29,7 @@ export const uniformAssignor: Assignor = {
   },
 };
 
-/** A member's load while the assignment is made. */
+/** A member's partitions while the assignment is being computed. */
 class Share {
   readonly byTopic = new Map<string, Set<PartitionKey>>();
   load = 0;
@@ -54,11 +54,11 @@ interface Unplaced {
   readonly topic: AssignorTopic;
   readonly key: PartitionKey;
   readonly racks: ReadonlySet<string>;
-  /** Subscribers in one of its racks. */
+  /** The subscribers in one of the partition's racks. */
   readonly local: readonly Share[];
 }
 
-/** One step of a chain: `from` gives a partition of the topic to the next. */
+/** One step of a chain: `from` gives a partition of the topic to the next member. */
 interface Step {
   readonly from: Share;
   readonly topicId: string;
@@ -70,7 +70,7 @@ class Board {
   readonly #topicsById: ReadonlyMap<string, AssignorTopic>;
   readonly #subscribers = new Map<string, Share[]>();
   readonly #placed = new Set<PartitionKey>();
-  /** Partitions that stay with their owner of before. They are the last to move. */
+  /** Partitions that stay with their previous owner. They are the last to move. */
   readonly #kept = new Set<PartitionKey>();
 
   constructor(input: AssignorInput) {
@@ -85,7 +85,7 @@ class Board {
     }
   }
 
-  /** What exists, is subscribed to and is not another's already stays where it is. */
+  /** Keeps each partition with its owner if it exists, is subscribed to, and is not already placed. */
   keep(): void {
     for (const share of this.#shares) {
       for (const key of share.member.target) {
@@ -106,7 +106,7 @@ class Board {
       const emptiest = leastLoaded(subscribers);
       const local = leastLoaded(unplaced.local);
       if (emptiest === undefined) continue;
-      // One in the right rack may be a partition ahead: balance is "within one" all the same.
+      // A rack-local member may be one partition ahead, which still keeps loads within one of each other.
       const share = local !== undefined && local.load <= emptiest.load + 1 ? this.#fair(local, emptiest) : emptiest;
       share.add(unplaced.topic.id, unplaced.key);
       this.#placed.add(unplaced.key);
@@ -127,7 +127,7 @@ class Board {
     );
   }
 
-  /** The local member if it does not go beyond what an even division gives the fullest. */
+  /** Picks the rack-local member unless that would exceed the largest load of an even distribution. */
   #fair(local: Share, emptiest: Share): Share {
     return local.load < Math.max(emptiest.load + 1, this.#quota()) ? local : emptiest;
   }
@@ -137,7 +137,7 @@ class Board {
     return Math.ceil(partitions / this.#shares.length);
   }
 
-  /** Those with the fewest members in their racks first, then in order. */
+  /** The unassigned partitions, those with the fewest rack-local members first, and otherwise in order. */
   #unplaced(): Unplaced[] {
     const found: Unplaced[] = [];
     for (const topic of this.#topics) {
@@ -151,13 +151,13 @@ class Board {
         found.push({ topic, key, racks, local });
       }
     }
-    // Sorting is stable, so partitions alike in this stay in order.
+    // The sort is stable, so ties keep their order.
     return found.sort((one, other) => rank(one) - rank(other));
   }
 
   /**
-   * A partition that was placed outside its racks changes places with another new one, if that brings
-   * it home and does not drive the other out: the order of placing decides less then.
+   * Swaps a partition placed outside its racks with another newly placed one, if that makes it rack-local without
+   * making the other one remote. This reduces the effect of placement order.
    */
   #swapIntoRacks(): void {
     const fresh = this.#freshByRack();
@@ -176,7 +176,7 @@ class Board {
     }
   }
 
-  /** New partitions of a member that are in none of their racks there, though some member is in one. */
+  /** A member's newly placed partitions that are not rack-local to it, but would be to another subscriber. */
   #strangersOf(share: Share): PartitionKey[] {
     const strangers: PartitionKey[] = [];
     for (const [topicId, partitions] of share.byTopic) {
@@ -221,7 +221,9 @@ class Board {
     return undefined;
   }
 
-  /** Shifts one partition from a member with at least two more than the end of the chain; false if there is none. */
+  /**
+   * Shifts one partition along a chain to a member with at least two fewer. Returns false if there is no such chain.
+   */
   #shiftOne(): boolean {
     const byLoad = [...this.#shares].sort((one, other) => other.load - one.load);
     const lowest = byLoad.at(-1)?.load ?? 0;
@@ -236,7 +238,10 @@ class Board {
     return false;
   }
 
-  /** Breadth first over members, through topics that one has and the next subscribes to: the shortest chain to the emptiest. */
+  /**
+   * Finds the shortest chain to the least loaded member by breadth-first search. An edge is a topic that one member
+   * owns partitions of and the next subscribes to.
+   */
   #chainFrom(start: Share): { readonly steps: readonly Step[]; readonly end: Share } | undefined {
     const cameBy = new Map<Share, Step>();
     const seenTopics = new Set<string>();
@@ -247,7 +252,7 @@ class Board {
       let best: Share | undefined;
       for (const from of level) {
         for (const topicId of this.#topicsToGiveFrom(from)) {
-          // The first member that had a partition of this topic has led to all of the topic's subscribers.
+          // The first visit to a topic has already reached all of its subscribers.
           if (seenTopics.has(topicId)) continue;
           seenTopics.add(topicId);
           for (const to of this.#subscribers.get(topicId) ?? []) {
@@ -263,7 +268,7 @@ class Board {
     return undefined;
   }
 
-  /** Topics of which a partition without an earlier owner can go come first, so that kept partitions stay. */
+  /** Lists topics that have a newly placed partition first, so that kept partitions stay. */
   #topicsToGiveFrom({ byTopic }: Share): string[] {
     const topics = [...byTopic].sort(([one], [other]) => (one < other ? -1 : 1));
     const ranked = topics.map(([topicId, partitions]) => ({ topicId, isNew: this.#hasNew(partitions) }));
@@ -292,7 +297,7 @@ class Board {
     for (const key of from.byTopic.get(topicId) ?? []) {
       const gain = isSameRack ? 0 : this.#rackGain(key, from, to);
       const cost = (this.#kept.has(key) ? 10 : 0) - gain;
-      // The last of equals goes: the first partitions of a member stay.
+      // On a tie the last partition moves, so that a member keeps its first ones.
       if (cost > bestCost) continue;
       best = key;
       bestCost = cost;
@@ -317,7 +322,7 @@ function rank({ local }: Unplaced): number {
   return local.length === 0 ? Infinity : local.length;
 }
 
-/** The first of those with the least. */
+/** The first member with the lowest load. */
 function leastLoaded(shares: readonly Share[]): Share | undefined {
   let best: Share | undefined;
   for (const share of shares) if (best === undefined || share.load < best.load) best = share;

@@ -1,9 +1,9 @@
 /**
- * GroupService/JoinGroup, SyncGroup, Heartbeat and LeaveGroup: see group/core/classic-groups.ts.
+ * GroupService/JoinGroup, SyncGroup, Heartbeat and LeaveGroup. See group/core/classic-groups.ts.
  *
- * Every error travels in the answer: those of group/core/classic-groups.ts, INVALID_REQUEST (a negative wait), and
- * those of coordinator-runtime.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
- * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT.
+ * All errors are returned in the response body: those of group/core/classic-groups.ts, INVALID_REQUEST (a negative
+ * wait), and those of coordinator-runtime.ts and coordinator.ts (NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
+ * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT).
  */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';
@@ -15,7 +15,10 @@ import { errorOf } from '../../coordinator/error-of.js';
 
 type Refusal = { readonly error: v1.Error };
 
-/** Sessions are at least this long (group.min.session.timeout.ms may be less): a member that waits is heard from in time. */
+/**
+ * Caps a wait so that the member renews its session in time. Sessions are at least this long, unless
+ * group.min.session.timeout.ms allows less.
+ */
 const LONGEST_WAIT_MS = 2_000;
 
 export async function joinGroup(

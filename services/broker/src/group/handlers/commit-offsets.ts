@@ -1,9 +1,9 @@
 /**
- * GroupService/CommitOffsets: see group/core/offsets.ts.
+ * GroupService/CommitOffsets. See group/core/offsets.ts.
  *
- * Every error travels in the answer: of the whole request in `error` (those of group/core/offsets.ts,
- * coordinator-runtime.ts and coordinator.ts; INVALID_REQUEST for no offsets or too many), of a partition beside
- * it (those of group-partitions.ts too).
+ * All errors are returned in the response body. Request errors are in `error`: those of group/core/offsets.ts,
+ * coordinator-runtime.ts and coordinator.ts, and INVALID_REQUEST for no offsets or too many. Per-partition errors,
+ * which also include those of group-partitions.ts, are in each result.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { errorToProto } from '@barnabas/protocol';
@@ -17,7 +17,7 @@ import { checkPartitionCount } from './limits.js';
 
 const NOBODY_EPOCH = -1;
 
-/** Adds a group to a producer's transaction, once its coordinator has verified that. */
+/** Adds a group to a producer's transaction, after verification by the transaction coordinator. */
 export type JoinTransaction = (transaction: v1.OffsetTransaction, groupId: string) => Promise<void>;
 
 export async function commitOffsets(
@@ -29,7 +29,7 @@ export async function commitOffsets(
     checkGroupId(request.groupId);
     checkPartitionCount(request.offsets.length, 1);
     const runner = await coordinator.runnerFor(request.groupId);
-    // First: the coordinator of the transaction is to know of the group before there is anything to end here.
+    // Join first: the transaction coordinator must know the group before it has pending offsets to complete.
     const { transaction, groupId } = request;
     if (transaction !== undefined && !coordinator.isKept(runner, groupId, transaction))
       await join(transaction, groupId);
@@ -48,7 +48,7 @@ export async function commitOffsets(
   }
 }
 
-/** Those that can be understood, and by index what is wrong with the others. */
+/** Returns the valid offsets, and the errors of the others by index. */
 function toCommit(
   asked: readonly v1.OffsetToCommit[],
   image: MetadataImage,

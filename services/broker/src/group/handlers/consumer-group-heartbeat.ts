@@ -1,9 +1,9 @@
 /**
- * GroupService/ConsumerGroupHeartbeat: see group/core/heartbeat.ts.
+ * GroupService/ConsumerGroupHeartbeat. See group/core/heartbeat.ts.
  *
- * Every error travels in the answer: those of group/core/heartbeat.ts, INVALID_REQUEST (a negative wait), and
- * those of coordinator-runtime.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
- * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT.
+ * All errors are returned in the response body: those of group/core/heartbeat.ts, INVALID_REQUEST (a negative wait),
+ * and those of coordinator-runtime.ts and coordinator.ts (NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
+ * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT).
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';

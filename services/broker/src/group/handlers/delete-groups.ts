@@ -1,8 +1,8 @@
 /**
- * GroupService/DeleteGroups: see group/core/group-admin.ts.
+ * GroupService/DeleteGroups. See group/core/group-admin.ts.
  *
- * The call fails with INVALID_REQUEST for no groups or too many. Each group has its own error:
- * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and those of coordinator-runtime.ts and coordinator.ts.
+ * The call fails with INVALID_REQUEST if it names no groups or too many. Per-group errors: INVALID_GROUP_ID,
+ * GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and those of coordinator-runtime.ts and coordinator.ts.
  */
 import type { v1 } from '@barnabas/protocol';
 import { checkGroupId } from '../core/index.js';

@@ -1,9 +1,9 @@
 /**
- * GroupService/DeleteOffsets: see group/core/offsets.ts.
+ * GroupService/DeleteOffsets. See group/core/offsets.ts.
  *
- * Every error travels in the answer: of the whole request in `error` (INVALID_GROUP_ID, INVALID_REQUEST,
- * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts), of a partition beside it
- * (GROUP_SUBSCRIBED_TO_TOPIC, and those of group-partitions.ts).
+ * All errors are returned in the response body. Request errors are in `error`: INVALID_GROUP_ID, INVALID_REQUEST,
+ * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts. Per-partition errors are in each result:
+ * GROUP_SUBSCRIBED_TO_TOPIC, and those of group-partitions.ts.
  */
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';

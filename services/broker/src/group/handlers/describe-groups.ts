@@ -1,8 +1,8 @@
 /**
- * GroupService/DescribeGroups: see group/core/group-admin.ts.
+ * GroupService/DescribeGroups. See group/core/group-admin.ts.
  *
- * The call fails with INVALID_REQUEST for no groups or too many. Each group has its own error:
- * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts.
+ * The call fails with INVALID_REQUEST if it names no groups or too many. Per-group errors: INVALID_GROUP_ID,
+ * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';

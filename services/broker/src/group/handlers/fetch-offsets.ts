@@ -1,9 +1,9 @@
 /**
- * GroupService/FetchOffsets: see group/core/offsets.ts.
+ * GroupService/FetchOffsets. See group/core/offsets.ts.
  *
- * Every error travels in the answer: of the whole request in `error` (INVALID_GROUP_ID, INVALID_REQUEST,
- * UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, and those of coordinator-runtime.ts and
- * coordinator.ts), of a partition beside it (those of group-partitions.ts).
+ * All errors are returned in the response body. Request errors are in `error`: INVALID_GROUP_ID, INVALID_REQUEST,
+ * UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, and those of coordinator-runtime.ts and coordinator.ts.
+ * Per-partition errors, from group-partitions.ts, are in each result.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { errorToProto } from '@barnabas/protocol';

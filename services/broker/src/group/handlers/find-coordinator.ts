@@ -1,10 +1,9 @@
 /**
- * GroupService/FindCoordinator: from the metadata that this node follows. Makes __consumer_offsets where it
- * is missing.
+ * GroupService/FindCoordinator, served from this node's metadata. Creates __consumer_offsets if it does not exist.
  *
- * The call fails with INVALID_REQUEST for no groups or too many. Each group has its own error: INVALID_GROUP_ID;
- * COORDINATOR_NOT_AVAILABLE (the topic could not be made, the partition has no leader, or its leader is
- * nowhere to be reached).
+ * The call fails with INVALID_REQUEST if it names no groups or too many. Per-group errors: INVALID_GROUP_ID, and
+ * COORDINATOR_NOT_AVAILABLE (the topic could not be created, the partition has no leader, or the leader has no
+ * endpoint).
  */
 import { formatAddress } from '@barnabas/common/config';
 import { clientEndpointOf } from '@barnabas/metadata';

@@ -1,4 +1,4 @@
-/** Kafka's names of group states, and the numbers that stand for them on the wire. */
+/** Maps Kafka's group state names to their wire values. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { GroupState } from '../core/index.js';
 

@@ -1,12 +1,12 @@
-/** How much one call may ask for. What a group may have is in group/core/limits.ts. */
+/** Per-request limits. The limits on groups are in group/core/limits.ts. */
 import { BarnabasError } from '@barnabas/protocol';
 
-/** Groups that one call names. */
+/** Maximum number of groups in one request. */
 export const MAX_GROUPS_PER_REQUEST = 10_000;
-/** Partitions that one call names. */
+/** Maximum number of partitions in one request. */
 export const MAX_PARTITIONS_PER_REQUEST = 100_000;
 
-/** Throws INVALID_REQUEST for none, and for too many. */
+/** Throws INVALID_REQUEST if there are no groups or too many. */
 export function checkGroupCount(count: number): void {
   if (count >= 1 && count <= MAX_GROUPS_PER_REQUEST) return;
   throw new BarnabasError(

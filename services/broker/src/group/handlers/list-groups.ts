@@ -1,8 +1,8 @@
 /**
- * GroupService/ListGroups on a broker: the groups that it coordinates.
+ * GroupService/ListGroups: lists the groups that this broker coordinates.
  *
- * The call fails with INVALID_REQUEST for a state that there is not. What a shard that cannot be asked has is
- * missing, and `errors` says so: COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR.
+ * The call fails with INVALID_REQUEST for an unknown state. The groups of an unavailable shard are omitted, and the
+ * reason is added to `errors`: COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR.
  */
 import type { ErrorMessage, v1 } from '@barnabas/protocol';
 import type { ListedGroup } from '../core/index.js';

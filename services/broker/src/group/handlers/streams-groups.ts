@@ -1,9 +1,10 @@
 /**
- * GroupService/StreamsGroupHeartbeat and DescribeStreamsGroups: see group/core/streams.
+ * GroupService/StreamsGroupHeartbeat and DescribeStreamsGroups. See group/core/streams.
  *
- * Every error travels in the answer, or in that of its group: those of group/core/streams/streams-heartbeat.ts,
- * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
- * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT. DescribeStreamsGroups fails with INVALID_REQUEST for no groups or too many.
+ * Errors are returned in the response body, or in the group's entry: those of group/core/streams/streams-heartbeat.ts,
+ * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts (NOT_COORDINATOR,
+ * COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT). DescribeStreamsGroups fails with
+ * INVALID_REQUEST if it names no groups or too many.
  */
 import { v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';

@@ -1,10 +1,10 @@
 /**
- * What a share group is done with in one partition, as __share_group_state remembers it: a start offset, and pages of
- * 256 records behind it. A page says for each record whether it is done with, and how often others were delivered.
+ * A share group's progress in one partition, as stored in __share_group_state: a start offset, followed by pages of 256
+ * records. A page records which of its records are finished, and the delivery counts of the others.
  *
- * Invariant S1: all records below the start offset are done with. A page in the log replaces the one before it, so
- * compaction keeps what is needed and nothing else.
- * Changes are made by replaying records; ProgressEdit makes the records.
+ * Invariant S1: all records below the start offset are finished. Each version of a page replaces the previous one, so
+ * compaction keeps exactly what is needed.
+ * The state changes by replaying records, which ProgressEdit produces.
  */
 import type { internal, v1 } from '@barnabas/protocol';
 import type { SharePlace, ShareRecord } from './record.js';
@@ -12,31 +12,31 @@ import type { SharePlace, ShareRecord } from './record.js';
 export const PAGE_RECORDS = 256;
 const NO_TRIES: ReadonlyMap<number, Try> = new Map();
 
-/** A record that was delivered and is not done with. */
+/** A record that has been delivered but is not finished. */
 export interface Try {
-  /** Deliveries that have ended. */
+  /** Number of delivery attempts that have ended. */
   readonly deliveries: number;
-  /** Wall time from which it may be delivered again. */
+  /** Wall-clock time from which the record may be redelivered. */
   readonly dueMs: number;
-  /** Empty: it is still to be processed. Else it is on its way to the dead letter topic. */
+  /** If not empty, the record is waiting to be written to the dead letter topic, for this reason. */
   readonly deadReason: string;
 }
 
 interface Page {
   readonly finished: Uint8Array;
   readonly tries: Map<number, Try>;
-  /** There is a record of it in the log. */
+  /** Whether the page has a record in the log. */
   isStored: boolean;
 }
 
-/** What a replayed page has changed. */
+/** The changes made by replaying a page. */
 export interface PageChange {
   readonly finished: readonly number[];
   readonly tried: ReadonlyMap<number, Try>;
 }
 
 export class Progress {
-  /** -1: not known yet. */
+  /** -1 until known. */
   #startOffset = -1;
   readonly #pages = new Map<number, Page>();
 
@@ -52,7 +52,7 @@ export class Progress {
     return this.#pages.get(pageOf(offset))?.tries.get(offset);
   }
 
-  /** Records behind the start that are done with. */
+  /** Number of finished records after the start offset. */
   get finishedAhead(): number {
     let count = 0;
     for (const [number, { finished }] of this.#pages) {
@@ -78,13 +78,13 @@ export class Progress {
   *dead(): Generator<readonly [offset: number, tried: Try]> {
     for (const { tries } of this.#pages.values()) {
       for (const [offset, tried] of tries) {
-        // A page that the start offset has passed in part may say what is no longer so.
+        // A page that straddles the start offset may have stale entries below it.
         if (tried.deadReason !== '' && offset >= this.#startOffset) yield [offset, tried];
       }
     }
   }
 
-  /** Offsets at which the log has no record for consumers: a fact that needs no record, since reading shows it again. */
+  /** Marks offsets that hold no record for consumers as finished. Not persisted, because rereading finds them again. */
   skip(from: number, until: number): void {
     for (let offset = Math.max(from, this.#startOffset); offset < until; offset++) {
       const page = this.#pages.get(pageOf(offset)) ?? newPage();
@@ -96,7 +96,7 @@ export class Progress {
   replayStart(value: internal.SharePartitionValue | undefined): void {
     const before = this.#startOffset;
     this.#startOffset = value?.startOffset ?? -1;
-    // What reading has shown may be of records that the log has lost.
+    // Drop unpersisted pages, which may describe records that the log has lost.
     if (value === undefined)
       for (const [number, { isStored }] of this.#pages) if (!isStored) this.#pages.delete(number);
     for (const number of passedPages(this.#pages, before, this.#startOffset)) {
@@ -126,12 +126,12 @@ export class Progress {
     return { finished, tried: page.tries };
   }
 
-  /** Pages that the log has, as they are now. */
+  /** The current contents of the pages that are stored in the log. */
   *storedPages(): Generator<v1.ShareGroupPage> {
     for (const [page, content] of this.#pages) if (content.isStored) yield { page, ...toValue(content, page) };
   }
 
-  /** Everything that the log has of it, removed. */
+  /** Tombstones for all of this partition's stored state. */
   tombstones(place: SharePlace): ShareRecord[] {
     const stored = [...this.#pages].filter(([, { isStored }]) => isStored);
     return [
@@ -145,7 +145,7 @@ export class Progress {
   }
 }
 
-/** Changes that are to be made, as records. */
+/** Collects changes to a partition's progress and turns them into records. */
 export class ProgressEdit {
   readonly #edited = new Map<number, Page>();
 
@@ -165,7 +165,7 @@ export class ProgressEdit {
     this.#page(offset).tries.set(offset, tried);
   }
 
-  /** Every prefix of them is sound: pages first, then the start, then what it makes superfluous. */
+  /** Ordered so that every prefix is consistent: pages, then the start offset, then tombstones for obsolete pages. */
   records(): ShareRecord[] {
     const start = this.#newStart();
     const pages: ShareRecord[] = [];
@@ -203,7 +203,7 @@ export class ProgressEdit {
   }
 }
 
-/** Pages that end between two start offsets: a few, of which there may be thousands. */
+/** The pages that end between two start offsets. Usually a few, out of possibly thousands. */
 function passedPages(pages: ReadonlyMap<number, Page>, from: number, to: number): number[] {
   const [first, end] = [Math.max(0, pageOf(from)), pageOf(to)];
   if (end - first > pages.size) return [...pages.keys()].filter((number) => number < end);
@@ -230,7 +230,7 @@ function isSet(page: Page | undefined, offset: number): boolean {
   return page !== undefined && hasBit(page.finished, offset % PAGE_RECORDS);
 }
 
-/** Whether it says something of records at or behind the start. */
+/** Whether the page has any state for records at or after the start offset. */
 function hasContent({ finished, tries }: Page, base: number, start: number): boolean {
   if (tries.size > 0) return true;
   for (let index = Math.max(0, start - base); index < PAGE_RECORDS; index++) if (hasBit(finished, index)) return true;

@@ -1,4 +1,4 @@
-/** Records of __share_group_state, and their bytes. */
+/** Records of __share_group_state and their encoding. */
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, internal } from '@barnabas/protocol';
 
 /** Undefined values are tombstones. */
@@ -11,14 +11,14 @@ export type ShareRecord =
       readonly value: internal.SharePageValue | undefined;
     });
 
-/** A partition as a share group sees it. */
+/** Identifies a partition within a share group. */
 export interface SharePlace {
   readonly groupId: string;
   readonly topicId: string;
   readonly partition: number;
 }
 
-/** As in the log. */
+/** A record as stored in the log. */
 interface Encoded {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;

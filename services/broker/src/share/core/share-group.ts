@@ -1,12 +1,12 @@
 /**
- * A share group: its consumers, its partitions, and who gets which record.
+ * A share group: its consumers, its partitions, and the distribution of records to consumers.
  *
- * Records go round: each consumer that has room gets its share of what is ready, from the first of its topics that has
- * any; one that is done with records within milliseconds gets some at once. A consumer has at most `maxRecords` that it
- * has not acknowledged.
+ * Records are distributed round-robin. Each consumer with spare capacity gets an equal share of the ready records, from
+ * the first of its topics that has any. A consumer that finishes records within milliseconds gets several at a time. A
+ * consumer holds at most `maxRecords` unacknowledged records.
  *
- * A record that repeatedly ends without an acknowledgement is delivered alone to a consumer that has nothing else, so that
- * a record that crashes its consumers does not use up the attempts of its neighbours.
+ * A record whose deliveries repeatedly end without an acknowledgement is delivered alone to an otherwise idle consumer,
+ * so that a record that crashes its consumers does not use up the attempts of its neighbours.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { waitsUntilMs } from '@barnabas/protocol';
@@ -23,37 +23,37 @@ import type { ProgressEdit } from './progress.js';
 export interface ShareMember extends Holder {
   readonly memberId: string;
   readonly clientId: string;
-  /** The most important first. */
+  /** In priority order, highest first. */
   readonly topicIds: readonly string[];
   readonly maxRecords: number;
-  /** By topic id: it is given records of these partitions alone. Undefined: of all. */
+  /** Restricts the consumer to these partitions, by topic id. Undefined means all partitions. */
   partitions?: ReadonlyMap<string, ReadonlySet<number>> | undefined;
-  /** Records that it may still be given; Infinity for one that takes whatever it has room for. */
+  /** How many more records the consumer has requested, or Infinity if it takes as many as it has capacity for. */
   demand: number;
-  /** Its stream takes nothing now. */
+  /** The consumer's stream is applying backpressure. */
   isBlocked: boolean;
-  /** How long it has lately had records until it accepted them, in milliseconds; Infinity at first. */
+  /** Moving average of the time from delivery to acceptance, in milliseconds. Initially Infinity. */
   holdMs: number;
 }
 
-/** Records for one consumer, of one partition and in order. */
+/** Records from one partition for one consumer, in order. */
 export interface Delivery {
   readonly member: ShareMember;
   readonly partition: SharePartition;
   readonly entries: Entry[];
 }
 
-/** So many records go to a quick consumer at once, though others have none: a message for each record costs more. */
+/** A fast consumer gets this many records at once, even if others get none, to avoid a message per record. */
 const QUICK_PORTION = 10;
 const QUICK_MS = 50;
-/** How much the last records count for `holdMs`. */
+/** Weight of the latest sample in `holdMs`. */
 const LATEST_SHARE = 0.2;
 
-/** How a delivery has ended, if not well. */
+/** Describes a failed delivery. */
 export interface Failure {
-  /** Why it is never to be delivered again; undefined: it is, up to the delivery count limit. */
+  /** Why the record must not be redelivered. If undefined, it is redelivered up to the delivery count limit. */
   readonly final?: 'rejected' | 'expired' | undefined;
-  /** The next delivery waits. */
+  /** Whether the next delivery waits for the retry backoff. */
   readonly pauses: boolean;
   readonly reason: string;
 }
@@ -65,7 +65,7 @@ export interface GivenUp {
   readonly cause: 'delivery_limit' | 'rejected' | 'expired';
   /** How the last delivery ended. */
   readonly reason: string;
-  /** Empty: they are dropped. */
+  /** If empty, the records are dropped. */
   readonly deadLetterTopic: string;
 }
 
@@ -80,7 +80,7 @@ const ISOLATED_ATTEMPT = 3;
 
 export type LifeOf = (topicId: string) => TopicLife;
 
-/** A pause that a record spends in its place, though its topic may lose records at any time. */
+/** The longest backoff that a record waits out in place if its topic may lose records at any time. */
 const SHORT_PAUSE_MS = 600_000;
 
 export class ShareGroup {
@@ -90,7 +90,7 @@ export class ShareGroup {
   #isMirrored = false;
   readonly members = new Map<string, ShareMember>();
   readonly #partitions = new Map<string, SharePartition[]>();
-  /** Who is served first: each in turn. */
+  /** Index of the member that is served first. Rotates with each dispatch. */
   #turn = 0;
 
   constructor(
@@ -105,12 +105,12 @@ export class ShareGroup {
     return this.#given;
   }
 
-  /** What the operator has set. */
+  /** The operator's settings. */
   get config(): v1.ShareGroupSettings | undefined {
     return this.#config;
   }
 
-  /** It is a copy of a group in the cluster that its topics mirror, and has had no consumers here since. */
+  /** The group was copied from the source cluster of its mirrored topics, and has had no local consumers since. */
   get isMirrored(): boolean {
     return this.#isMirrored;
   }
@@ -122,7 +122,7 @@ export class ShareGroup {
     this.settings = settingsOf(withConfig(settings, config), this.defaults);
   }
 
-  /** Records keep a consumer that is gone as their holder while that cannot be written down. */
+  /** A departed consumer remains the holder of its records until its departure can be written to the log. */
   hasConsumer(holder: Holder | undefined): boolean {
     for (const member of this.members.values()) if (member === holder) return true;
     return false;
@@ -136,7 +136,7 @@ export class ShareGroup {
     return this.#partitions.get(topicId)?.[partition];
   }
 
-  /** Made where there is none. */
+  /** Returns the partition, creating it if needed. */
   ensure(topicId: string, partition: number): SharePartition {
     let ofTopic = this.#partitions.get(topicId);
     if (ofTopic === undefined) this.#partitions.set(topicId, (ofTopic = []));
@@ -147,7 +147,7 @@ export class ShareGroup {
     this.#partitions.delete(topicId);
   }
 
-  /** Partitions that its consumers want and that have no start offset yet; `isNew`: their topic has been consumed. */
+  /** Subscribed partitions that have no start offset yet. `isNew` marks one added to a topic already being consumed. */
   unstarted(image: MetadataImage): { readonly partition: SharePartition; readonly isNew: boolean }[] {
     const topicIds = new Set([...this.members.values()].flatMap((member) => member.topicIds));
     return [...topicIds].flatMap((topicId) => {
@@ -158,21 +158,21 @@ export class ShareGroup {
     });
   }
 
-  /** Partitions that are to be read for its consumers. */
+  /** The partitions that must be read for the group's consumers. */
   wanted(): Set<SharePartition> {
     const topicIds = new Set([...this.members.values()].flatMap((member) => member.topicIds));
     const all = [...topicIds].flatMap((topicId) => this.#partitions.get(topicId) ?? []);
     return new Set(all.filter((partition) => partition !== undefined && partition.startOffset >= 0));
   }
 
-  /** The consumer accepts a record. */
+  /** Updates the consumer's `holdMs` when it accepts a record. */
   noteHold(member: ShareMember, { lockedUntilMs }: Entry, now: Now): void {
     const holdMs = Math.max(0, now.monotonicMs - (lockedUntilMs - this.settings.recordLockDurationMs));
     const before = member.holdMs === Infinity ? holdMs : member.holdMs;
     member.holdMs = before + (holdMs - before) * LATEST_SHARE;
   }
 
-  /** Gives out what is ready. Records that have expired are given up. */
+  /** Assigns ready records to consumers, and gives up on expired ones. */
   dispatch(now: Now): Failed & { readonly deliveries: Delivery[] } {
     const deliveries = new Map<string, Delivery>();
     const expired: Entry[] = [];
@@ -198,7 +198,7 @@ export class ShareGroup {
       }
       if (taken === 0) break;
     }
-    // They go to no consumer, so this is no delivery. Where it cannot be written now, the next dispatch finds them again.
+    // Expired records reach no consumer, so this is not a delivery. If the write fails, the next dispatch retries.
     for (const entry of expired) entry.partition.putBack(entry, now.wallMs);
     const failed = this.fail(expired, { final: 'expired', pauses: false, reason: 'the record has expired' }, now);
     return { deliveries: [...deliveries.values()], ...failed };
@@ -216,7 +216,7 @@ export class ShareGroup {
       const own = member.partitions?.get(topicId);
       if (member.partitions !== undefined && own === undefined) continue;
       for (let step = 0; step < partitions.length; step++) {
-        // Another partition first for each record, so that none waits for the end of another.
+        // Start at a different partition for each record, so that no partition is starved.
         const partition = partitions[(member.held.size + this.#turn + step) % partitions.length];
         if (partition === undefined || partition.ready === 0 || partition.acquired >= maxLocks) continue;
         if (own?.has(partition.place.partition) === false) continue;
@@ -228,13 +228,13 @@ export class ShareGroup {
   }
 
   /**
-   * Ends deliveries that their consumers have not acknowledged in time, or never will. Those that a consumer has not
-   * started do not count as attempts.
+   * Ends deliveries that were not acknowledged in time or never will be. Records that the consumer has not started do
+   * not count as attempts.
    */
   abandon(entries: readonly Entry[], reason: string, now: Now): Failed {
     const started: Entry[] = [];
     for (const entry of entries) {
-      // A consumer that asks for records takes them in order to work on them, as Kafka's does with each poll.
+      // An on-demand consumer is assumed to process all that it requested, as a Kafka consumer does with each poll.
       const { demand, backlog } = entry.holder as ShareMember;
       if (entry.isOnItsWay || (demand === Infinity && !backlog.hasStarted(entry))) {
         entry.partition.putBack(entry, now.wallMs);
@@ -255,7 +255,7 @@ export class ShareGroup {
       const { offset, deliveries, partition } = entry;
       if (final === undefined && deliveries < deliveryCountLimit) {
         const dueMs = pauses ? now.wallMs + retryPauseMs(settings, deliveries) : 0;
-        // A reason and a time: it is to be written behind the others of its topic, and wait there.
+        // A reason together with a due time means: rewrite the record at the end of its topic, to wait there.
         edit.try(offset, { deliveries, dueMs, deadReason: pauses && this.#isGoneBy(entry, dueMs, now) ? reason : '' });
         return;
       }
@@ -279,7 +279,7 @@ export class ShareGroup {
     return dueMs + this.settings.recordLockDurationMs > Math.max(timestampMs + retentionMs, waitedUntilMs);
   }
 
-  /** Records for the log, after something is done about each entry. */
+  /** Applies `change` to each entry, and returns the resulting records for the log. */
   edited(entries: Iterable<Entry>, change: (edit: ProgressEdit, entry: Entry) => void): ShareRecord[] {
     const edits = new Map<SharePartition, ProgressEdit>();
     for (const entry of entries) {
@@ -294,7 +294,7 @@ export class ShareGroup {
 
 function takesMore({ held, maxRecords, demand, isBlocked }: ShareMember, isolatedAttempt: number): boolean {
   if (isBlocked || demand <= 0 || held.size >= maxRecords) return false;
-  // A consumer on demand is charged for all that it holds, and chooses its own batch size.
+  // An on-demand consumer is charged for all the records that it holds, and chooses its own batch size.
   if (held.size !== 1 || demand !== Infinity) return true;
   const [only] = held;
   return !(only?.isSuspect === true && only.deliveries >= isolatedAttempt);

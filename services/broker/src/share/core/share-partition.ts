@@ -1,19 +1,19 @@
 /**
- * One partition as a share group sees it: which records consumers have, which they could have, and which wait.
+ * A share group's view of one partition: which records are acquired, ready for delivery, or waiting.
  *
- *   (read) --> ready --take--> acquired --accept--> done with
- *                ^                 |----release, lock ended, consumer gone--> waiting --its time--> ready
- *                |                 |----reject, delivery limit--> dead --written to the dead letter topic--> done with
- *                |                 |----release, retention would delete it--> dead --written again behind the others--> done with
- *   held: a record before it with the same key is not done with
- * A record whose header says when it is to be delivered takes its place behind the others of its key at that time.
+ *   (read) --> ready --take--> acquired --accept--> finished
+ *                ^                 |----release, lock expired, consumer gone--> waiting --due--> ready
+ *                |                 |----reject, delivery limit--> dead --written to the dead letter topic--> finished
+ *                |                 |----release, retention would delete it--> dead --rewritten at the end--> finished
+ *   held: an earlier record with the same key is not finished
+ * A record with a delivery time header joins the queue of its key at that time.
  *
  * Invariants:
- *   SP1  what is done with is never delivered
- *   SP2  of the records with one key at most one is ready, acquired or waiting: the first
- * What is done with, and how often others were delivered, is in `progress`, and changes by replay alone. All else is
- * made again by reading the partition from the start offset on. Memory: 16 bytes for a record that waits for its first
- * delivery, and an entry for each other one between start and read offset.
+ *   SP1  a finished record is never delivered
+ *   SP2  among the records with one key, only the first can be ready, acquired or waiting
+ * Finished records and delivery counts are kept in `progress`, which changes only by replay. All other state is rebuilt
+ * by reading the partition from the start offset. Memory use: 16 bytes for a record that is waiting for its first
+ * delivery, and one entry for every other record between the start offset and the read offset.
  */
 import type { Backlog } from './backlog.js';
 import { OffsetIndex } from './offset-index.js';
@@ -21,23 +21,23 @@ import { Progress } from './progress.js';
 import type { SharePlace, ShareRecord } from './record.js';
 import { UnsettledKeys } from './unsettled-keys.js';
 
-/** What the core needs to know of a record. */
+/** The fields of a record that the core needs. */
 export interface ReadRecord {
   readonly offset: number;
   readonly timestampMs: number;
-  /** A hash of the key, by which records are ordered: two keys with one hash only wait for each other. -1: none. */
+  /** Hash of the key, used for ordering, or -1 if there is none. Colliding keys merely wait for each other. */
   readonly keyHash: number;
-  /** Not before this time; 0: at once. */
+  /** Earliest delivery time, or 0 for immediate delivery. */
   readonly deliverAtMs: number;
-  /** Not after this time; Infinity: always. */
+  /** Latest delivery time, or Infinity if the record never expires. */
   readonly expiresAtMs: number;
-  /** Deliveries that had ended when it was written behind the others; absent: none. */
+  /** For a record that was rewritten at the end of its topic, the number of delivery attempts before that. */
   readonly earlierDeliveries?: number;
 }
 
-/** A consumer, as far as records know it. */
+/** The part of a consumer's state that records refer to. */
 export interface Holder {
-  /** Records that it has not acknowledged. */
+  /** The consumer's unacknowledged records. */
   readonly held: Set<Entry>;
   readonly backlog: Backlog;
 }
@@ -45,15 +45,15 @@ export interface Holder {
 export interface Entry extends ReadRecord {
   readonly partition: SharePartition;
   state: 'held' | 'ready' | 'acquired' | 'waiting' | 'gone';
-  /** With the one that runs. */
+  /** The delivery count, including the current attempt. */
   deliveries: number;
-  /** Wall time. */
+  /** Wall-clock time. */
   dueMs: number;
-  /** Of an acquired record. */
+  /** Set while the record is acquired. */
   holder: Holder | undefined;
   /** Monotonic time. */
   lockedUntilMs: number;
-  /** Acquired, and not sent to its consumer yet: the time of its lock has not begun. */
+  /** Acquired but not yet sent to its consumer, so its lock duration has not started. */
   isOnItsWay: boolean;
   /** See backlog.ts. */
   passedBy: Backlog | undefined;
@@ -68,13 +68,13 @@ interface Line {
   last: Entry;
 }
 
-/** Records that are ready and not taken before reading pauses. */
+/** Reading pauses when this many records are ready. */
 const READ_AHEAD = 1_000;
-/** Records held back or tried again before reading pauses. */
+/** Reading pauses when this many records are held back or being retried. */
 const MAX_ENTRIES = 100_000;
-/** Records that wait for their first delivery before reading pauses. */
+/** Reading pauses when this many records are waiting for their first delivery. */
 const MAX_DELAYED = 5_000_000;
-/** Records that are read again ahead of their time. */
+/** Maximum number of delayed records that are prefetched before they are due. */
 const MAX_PREPARED = 5_000;
 
 export class SharePartition {
@@ -82,16 +82,16 @@ export class SharePartition {
   readonly #unsettled = new UnsettledKeys();
   readonly #entries = new Map<number, Entry>();
   readonly #lines = new Map<number, Line>();
-  /** By offset; some may have become void. */
+  /** Ordered by offset. May contain stale entries. */
   readonly #ready = new OffsetIndex();
-  /** By due time; some may have become void. */
+  /** Ordered by due time. May contain stale entries. */
   readonly #waiting = new OffsetIndex();
-  /** The next of them, which `prepare` has named. */
+  /** The waiting records that are due next, as selected by `prepare`. */
   readonly #soon = new OffsetIndex();
-  /** In the order in which they end. */
+  /** Ordered by lock expiry. */
   readonly #locks = new Map<number, Entry>();
   #readyCount = 0;
-  /** Due records that are being read again. */
+  /** Number of due records that are being reread. */
   #lookedUp = 0;
   #readOffset = -1;
 
@@ -101,7 +101,7 @@ export class SharePartition {
     return this.progress.startOffset;
   }
 
-  /** The next offset to be read; -1 while nothing is read. */
+  /** The next offset to read, or -1 while the partition is not being read. */
   get readOffset(): number {
     return this.#readOffset;
   }
@@ -114,17 +114,20 @@ export class SharePartition {
     return this.#locks.size;
   }
 
-  /** Records that wait for a time. */
+  /** Number of records that are waiting for their due time. */
   get waiting(): number {
     return this.#waiting.size + this.#soon.size;
   }
 
-  /** What has been replayed stands below the log end, and is committed up to the high watermark. */
+  /**
+   * Reports the coordinator log's offsets: all replayed records are below the log end, and those below the high
+   * watermark are committed.
+   */
   settle(highWatermark: number, logEndOffset: number): void {
     this.#unsettled.settle(highWatermark, logEndOffset);
   }
 
-  /** Its delivery rests on records of the coordinator's log that may not be committed yet. */
+  /** Whether this delivery depends on records in the coordinator's log that may not be committed yet. */
   isUnsettled({ deliveries, keyHash }: Entry): boolean {
     return deliveries > 1 || (keyHash >= 0 && this.#unsettled.has(keyHash));
   }
@@ -133,7 +136,7 @@ export class SharePartition {
     return this.#readyCount < READ_AHEAD && this.#entries.size < MAX_ENTRIES && this.waiting < MAX_DELAYED;
   }
 
-  /** Of the records that consumers have or could have; -1: none. */
+  /** The oldest timestamp among the records that consumers hold or could receive, or -1 if there are none. */
   get oldestTimestampMs(): number {
     let oldest = Infinity;
     for (const { timestampMs } of this.#entries.values()) oldest = Math.min(oldest, timestampMs);
@@ -144,14 +147,14 @@ export class SharePartition {
     return this.#entries.get(offset);
   }
 
-  // --- what is read ---
+  // --- reading ---
 
-  /** Reading begins at the start offset, or goes on where it was broken off. */
+  /** Starts reading at the start offset, or resumes where reading was interrupted. */
   begin(): void {
     if (this.#readOffset < 0) this.#readOffset = this.startOffset;
   }
 
-  /** Forgets what reading shows again. */
+  /** Discards all state that can be rebuilt by reading. */
   stop(): void {
     for (const entry of this.#locks.values()) {
       entry.holder?.held.delete(entry);
@@ -168,7 +171,7 @@ export class SharePartition {
     this.#readOffset = -1;
   }
 
-  /** Records in order, up to `nextOffset`; where none is, there is none in the log. */
+  /** Adds the records read up to `nextOffset`, in order. Missing offsets are treated as gaps in the log. */
   offer(records: Iterable<ReadRecord>, nextOffset: number, nowMs: number): void {
     for (const record of records) {
       const { offset, deliverAtMs } = record;
@@ -178,7 +181,7 @@ export class SharePartition {
       if (this.progress.isFinished(offset)) continue;
       const tried = this.progress.tried(offset);
       if (tried !== undefined && tried.deadReason !== '') continue;
-      // What has been delivered was due, whatever this broker's clock says.
+      // A record that was already delivered must have been due, regardless of this broker's clock.
       if (deliverAtMs > nowMs && tried === undefined) this.#waiting.push(deliverAtMs, offset);
       else this.#enter(record, tried?.deliveries ?? record.earlierDeliveries ?? 0, tried?.dueMs ?? 0, nowMs);
     }
@@ -186,7 +189,7 @@ export class SharePartition {
     this.#readOffset = Math.max(this.#readOffset, nextOffset);
   }
 
-  /** Records whose time has come, read again. `asked`: all that were to be read; the others are gone from the log. */
+  /** Adds due records that were reread. Offsets in `asked` without a record have been deleted from the log. */
   offerDue(records: Iterable<ReadRecord>, asked: readonly number[], nowMs: number): void {
     const missing = new Set(asked);
     this.#lookedUp = Math.max(0, this.#lookedUp - asked.length);
@@ -199,7 +202,7 @@ export class SharePartition {
 
   #enter(record: ReadRecord, deliveries: number, dueMs: number, nowMs: number): void {
     const { offset, timestampMs, keyHash, deliverAtMs, expiresAtMs } = record;
-    // Written out: spreads cost more than all else that is done for a record.
+    // Fields are listed explicitly, because a spread would cost more than all other per-record work.
     const entry: Entry = {
       offset,
       timestampMs,
@@ -228,7 +231,7 @@ export class SharePartition {
     this.#wake(entry, nowMs);
   }
 
-  /** It is the first with its key. */
+  /** Makes an entry ready or waiting once it is the first with its key. */
   #wake(entry: Entry, nowMs: number): void {
     if (entry.dueMs > nowMs) {
       entry.state = 'waiting';
@@ -240,9 +243,9 @@ export class SharePartition {
     this.#ready.push(entry.offset, entry.offset);
   }
 
-  // --- what consumers do ---
+  // --- consumer actions ---
 
-  /** The next ready record, acquired. */
+  /** Acquires and returns the next ready record. */
   take(holder: Holder, lockedUntilMs: number): Entry | undefined {
     for (let offset = this.#ready.pop(); offset !== undefined; offset = this.#ready.pop()) {
       const entry = this.#entries.get(offset);
@@ -261,7 +264,7 @@ export class SharePartition {
     return undefined;
   }
 
-  /** Gives back a record that its consumer has not worked on. That is no delivery, so nothing is written to the log. */
+  /** Releases a record that its consumer has not started. It does not count as a delivery, so nothing is persisted. */
   putBack(entry: Entry, nowMs: number): void {
     entry.deliveries -= 1;
     this.#giveBack(entry, 0, nowMs);
@@ -273,7 +276,7 @@ export class SharePartition {
     this.renew(entry, lockedUntilMs);
   }
 
-  /** The consumer still works on it. */
+  /** Extends the lock of a record that the consumer is still processing. */
   renew(entry: Entry, lockedUntilMs: number): void {
     entry.isOnItsWay = false;
     this.prolong(entry, lockedUntilMs);
@@ -285,25 +288,27 @@ export class SharePartition {
     this.#locks.set(entry.offset, entry);
   }
 
-  // --- what time brings ---
+  // --- timers ---
 
-  /** When the first lock ends, in monotonic time. */
+  /** When the first lock expires, in monotonic time. */
   get firstLockEndMs(): number {
     const [first] = this.#locks.values();
     return first?.lockedUntilMs ?? Infinity;
   }
 
-  /** When the first record is due, in wall time; Infinity also while enough is ready. */
+  /** When the first record is due, in wall-clock time. Infinity if there is none or enough records are ready. */
   get firstDueMs(): number {
     return this.#hasEnough ? Infinity : Math.min(this.#soon.firstRank, this.#waiting.firstRank);
   }
 
-  /** The first due time that `prepare` has not seen, in wall time; Infinity while enough is prepared. */
+  /** The first due time that `prepare` has not seen, in wall-clock time. Infinity if enough records are prepared. */
   get firstUnpreparedMs(): number {
     return this.#soon.size >= MAX_PREPARED ? Infinity : this.#waiting.firstRank;
   }
 
-  /** Records that are due before that time, and must be read again for it: together, since they may stand far apart. */
+  /**
+   * Returns the offsets due by `untilMs` that must be reread. They are fetched together, since they may be far apart.
+   */
   prepare(untilMs: number): number[] {
     const toRead: number[] = [];
     while (this.firstUnpreparedMs <= untilMs) {
@@ -326,7 +331,7 @@ export class SharePartition {
     }
   }
 
-  /** Makes ready what is due. Gives the records that must be read again for that, at most `max`. */
+  /** Makes due records ready. Returns up to `max` offsets that must be reread first. */
   takeDue(nowMs: number, max: number): number[] {
     const toRead: number[] = [];
     while (this.firstDueMs <= nowMs && toRead.length < max) {
@@ -345,13 +350,13 @@ export class SharePartition {
     return toRead;
   }
 
-  /** They could not be read now. */
+  /** Reschedules due records that could not be read. */
   postpone(offsets: readonly number[], dueMs: number): void {
     this.#lookedUp = Math.max(0, this.#lookedUp - offsets.length);
     for (const offset of offsets) this.#waiting.push(dueMs, offset);
   }
 
-  // --- what the log says ---
+  // --- log replay ---
 
   replay(record: ShareRecord & { readonly type: 'partition' | 'page' }, nowMs: number): void {
     if (record.type === 'page') {
@@ -373,7 +378,7 @@ export class SharePartition {
       this.stop();
       return;
     }
-    // What retention has deleted is passed over.
+    // Skip records that retention has deleted.
     if (this.#readOffset >= 0) this.#readOffset = Math.max(this.#readOffset, start);
     if (start - before < this.#entries.size) for (let at = before; at < start; at++) this.#drop(at, nowMs);
     else for (const offset of [...this.#entries.keys()]) if (offset < start) this.#drop(offset, nowMs);
@@ -391,7 +396,7 @@ export class SharePartition {
     entry.holder = undefined;
   }
 
-  /** It is done with, or dead: the next with its key may go on. */
+  /** Removes a finished or dead record, which unblocks the next one with its key. */
   #drop(offset: number, nowMs: number): void {
     const entry = this.#entries.get(offset);
     if (entry === undefined) return;

@@ -1,10 +1,10 @@
 /**
- * The share groups of one partition of __share_group_state, at the broker that leads it: their coordinator. Pure; run
- * under the rules SH1 to SH5 of coordinator/core/coordinator-shard.ts. Its runner (share/share-runner.ts) reads the groups'
- * partitions, hands the records in, and asks which consumers get them.
+ * The coordinator for the share groups in one partition of __share_group_state, on the broker that leads it. A pure
+ * state machine that runs under rules SH1 to SH5 in coordinator/core/coordinator-shard.ts. Its runner
+ * (share/share-runner.ts) reads the groups' partitions, passes in the records, and asks which consumers get them.
  *
- * Written down before it is answered: what is done with, each delivery that has failed, settings. Not written down:
- * consumers and locks. A new coordinator delivers what consumers had and had not acknowledged again.
+ * Finished records, failed deliveries and settings are persisted before the response is sent. Consumers and locks are
+ * not persisted, so a new coordinator redelivers all unacknowledged records.
  * Protocol: docs/protocols/share-groups.md.
  */
 import { InvariantError } from '@barnabas/common';
@@ -36,7 +36,7 @@ export interface JoinRequest {
   readonly clientId: string;
   readonly topics: readonly string[];
   readonly maxRecords: number;
-  /** It is given nothing before it asks. */
+  /** The consumer receives records only when it requests them. */
   readonly onDemand?: boolean | undefined;
   readonly settings: v1.ShareGroupSettings | undefined;
 }
@@ -49,7 +49,7 @@ export interface Acknowledgement {
   readonly reason: string;
 }
 
-/** A record that is to be written to the dead letter topic, or, if it is due at a time, behind the others of its own. */
+/** A record to write to the dead letter topic or, if it has a due time, to rewrite at the end of its own topic. */
 export interface DeadLetter extends Try {
   readonly place: SharePlace;
   readonly offset: number;
@@ -63,7 +63,7 @@ const MAX_REASON_LENGTH = 1_000;
 export class ShareShard {
   readonly #groups = new Map<string, ShareGroup>();
 
-  /** `allGroups`: how many the broker coordinates, in all of its shards. */
+  /** `allGroups` returns the number of groups across all of this broker's shards. */
   constructor(
     readonly defaults: ShareDefaults,
     private readonly allGroups: () => number = () => this.size,
@@ -82,7 +82,7 @@ export class ShareShard {
     return this.#groups.values();
   }
 
-  // --- what the log says ---
+  // --- log replay ---
 
   replay(record: ShareRecord, now: Now): void {
     const { groupId } = record;
@@ -92,7 +92,7 @@ export class ShareShard {
       return;
     }
     const { topicId, partition } = record;
-    // Tombstones are of groups that may be gone.
+    // A tombstone may belong to a group that no longer exists.
     if (record.value === undefined && this.#groups.get(groupId)?.partition(topicId, partition) === undefined) return;
     this.#ensure(groupId).ensure(topicId, partition).replay(record, now.wallMs);
   }
@@ -137,9 +137,9 @@ export class ShareShard {
     return { records, response: undefined };
   }
 
-  // --- what consumers ask; all may throw a BarnabasError ---
+  // --- consumer requests; all may throw a BarnabasError ---
 
-  /** Checks the request, and writes the group down where it is new or has other settings. Then `admit` it. */
+  /** Validates the request, and persists the group if it is new or its settings have changed. Call `admit` next. */
   join({ groupId, topics, settings, maxRecords }: JoinRequest, image: MetadataImage): ShareDecision<void> {
     checkGroupId(groupId);
     if (settings !== undefined) checkSettings(settings);
@@ -164,7 +164,7 @@ export class ShareShard {
     };
   }
 
-  /** After `join` has been written. */
+  /** Adds the consumer. Call after the records from `join` have been written. */
   admit({ groupId, memberId, clientId, topics, maxRecords, onDemand }: JoinRequest, image: MetadataImage): ShareMember {
     const member: ShareMember = {
       memberId,
@@ -182,14 +182,14 @@ export class ShareShard {
   }
 
   /**
-   * Records that the consumer has not acknowledged go to others at once. If its stream broke, that counts as a failed
-   * delivery of the records that it had started: one of them may have crashed its process.
+   * Removes a consumer and immediately releases its unacknowledged records. If its stream broke, the records that it
+   * had started count as failed deliveries, since one of them may have crashed its process.
    */
   leave(groupId: string, memberId: string, isBroken: boolean, now: Now): ShareDecision<void> {
     const group = this.#groups.get(groupId);
     const member = group?.members.get(memberId);
     if (group === undefined || member === undefined) return { records: [], response: undefined };
-    // The consumer gets no more records, even if this cannot be written now: then its locks last until their time ends.
+    // The consumer gets no more records even if this write fails. In that case its locks are held until they expire.
     member.isBlocked = true;
     group.members.delete(memberId);
     if (!isBroken) {
@@ -199,7 +199,7 @@ export class ShareShard {
     return { ...group.abandon([...member.held], 'its consumer has broken off', now), response: undefined };
   }
 
-  /** Start offsets of partitions that had none. */
+  /** Sets the start offsets of partitions that have none. */
   start(starts: readonly (SharePlace & { readonly startOffset: number })[]): ShareDecision<void> {
     const records = starts.flatMap(({ startOffset, ...place }): ShareRecord[] => {
       const known = this.#groups.get(place.groupId)?.partition(place.topicId, place.partition)?.startOffset ?? -1;
@@ -209,8 +209,8 @@ export class ShareShard {
   }
 
   /**
-   * What is between these offsets is all that the log has. Records before them are done with. Where the log ends before
-   * what was read, it has lost records: others will have their offsets.
+   * Fits the group's position to the log's offset range. Records before the log start count as finished. If the log
+   * ends before the read offset, it has lost records and their offsets will be reused.
    */
   within(place: SharePlace, logStartOffset: number, logEndOffset: number): ShareDecision<void> {
     const { groupId, topicId, partition } = place;
@@ -231,7 +231,7 @@ export class ShareShard {
     return { records, givenUp, response: deliveries };
   }
 
-  /** Answers with the offsets that are not this consumer's any more. */
+  /** Responds with the offsets that this consumer no longer holds. */
   acknowledge(groupId: string, memberId: string, request: Acknowledgement, now: Now): ShareDecision<number[]> {
     const { topicId, partition: number, offsets, type, reason } = request;
     const group = this.#found(groupId);
@@ -269,9 +269,9 @@ export class ShareShard {
     }
   }
 
-  // --- what time brings ---
+  // --- timers ---
 
-  /** When `expire`, `takeDue` or `prepare` (so long before its time) has something to do, in monotonic milliseconds. */
+  /** When `expire`, `takeDue` or `prepare` (`prepareMs` in advance) is next due, in monotonic milliseconds. */
   dueAt(now: Now, prepareMs: number): number {
     let at = Infinity;
     for (const group of this.#groups.values()) {
@@ -286,10 +286,10 @@ export class ShareShard {
   }
 
   /**
-   * Ends locks that have lasted too long. A record that is on its way keeps its lock. Otherwise:
-   *   1. A record that is delivered again waits until it is committed that its last delivery has failed.
-   *   2. Replicas are slow, and the lock ends before the record leaves. That is written down as one more failure.
-   *   3. The next delivery waits for that, and so on: the record is given up, and no consumer has seen it.
+   * Releases expired locks. A record that has not been sent yet keeps its lock. Otherwise:
+   *   1. A redelivery waits until the failure of the previous delivery is committed.
+   *   2. Replication is slow, and the lock expires before the record is sent. That is recorded as another failure.
+   *   3. The next delivery waits for that commit, and so on, until the record is given up without any consumer seeing it.
    */
   expire(now: Now): ShareDecision<void> {
     const records: ShareRecord[] = [];
@@ -311,7 +311,10 @@ export class ShareShard {
 
   // --- dead letters ---
 
-  /** The first of them. Those of a copied group are written where it comes from, as long as `image` has a mirror. */
+  /**
+   * Returns up to `max` dead letters. Those of a mirrored group are left to the source cluster while the topic is still
+   * a mirror in `image`.
+   */
   deadLetters(max = Infinity, image?: MetadataImage): readonly DeadLetter[] {
     const letters: DeadLetter[] = [];
     for (const group of this.#groups.values()) {
@@ -326,7 +329,7 @@ export class ShareShard {
     return letters;
   }
 
-  /** They are in the dead letter topic, or there is none any more. */
+  /** Finishes records that have been written to the dead letter topic, or for which there no longer is one. */
   buried({ groupId, topicId, partition }: SharePlace, offsets: readonly number[]): ShareDecision<void> {
     const found = this.#groups.get(groupId)?.partition(topicId, partition);
     if (found === undefined) return { records: [], response: undefined };
@@ -335,7 +338,7 @@ export class ShareShard {
     return { records: edit.records(), response: undefined };
   }
 
-  // --- what operators ask ---
+  // --- admin requests ---
 
   /** Throws GROUP_ID_NOT_FOUND. */
   describe(groupId: string): ShareDecision<ShareGroup> {
@@ -369,7 +372,7 @@ export class ShareShard {
     return { records: [], response: { groupId, settings, config, isMirrored, partitions: begun.map(partitionState) } };
   }
 
-  /** Partitions that the state does not name stay as they are. */
+  /** Partitions that are not in the given state are left unchanged. */
   writeState(
     { groupId, settings, config, isMirrored, partitions }: GroupState,
     image: MetadataImage,
@@ -391,7 +394,7 @@ export class ShareShard {
     return { records: isKnown ? moved : [own, ...moved], response: undefined };
   }
 
-  /** Replaces what was set in this way; consumers that are there go on with it. */
+  /** Replaces the operator's settings. They also apply to consumers that are already connected. */
   alterConfig(groupId: string, config: v1.ShareGroupSettings, image: MetadataImage): ShareDecision<void> {
     checkGroupId(groupId);
     checkSettings(config);
@@ -412,7 +415,7 @@ export class ShareShard {
     return { records: [...records, { type: 'group', groupId, value: undefined }], response: undefined };
   }
 
-  /** For another group. */
+  /** Throws if the broker cannot coordinate another group. */
   #checkRoom(): void {
     if (this.allGroups() < this.defaults.maxGroups) return;
     throw new BarnabasError(
@@ -431,9 +434,9 @@ export class ShareShard {
 export type { SharePartition };
 
 /**
- * The consumer that holds a record may send each kind of acknowledgement. A record that no consumer holds now, because
- * its lock has ended, its consumer is gone or the coordinator is a new one, may still be accepted: the work is done, and
- * another delivery would serve no purpose.
+ * A record's holder may send any type of acknowledgement. A record without a current holder (its lock has expired, its
+ * consumer has left, or the coordinator has changed) may still be accepted, because the work is done and redelivery
+ * would be pointless.
  */
 function mayAcknowledge(
   { state, holder }: Entry,

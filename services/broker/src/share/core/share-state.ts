@@ -1,9 +1,10 @@
 /**
- * A share group's state as a value: what ReadShareGroupState gives and WriteShareGroupState takes. Another cluster with the
- * same records at the same offsets goes on from it (a mirror, a restored backup). Messages: share_service.proto.
+ * A snapshot of a share group's state, as returned by ReadShareGroupState and accepted by WriteShareGroupState. Another
+ * cluster with the same records at the same offsets, such as a mirror or a restored backup, can resume from it. The
+ * messages are in share_service.proto.
  *
- * Pages say nothing of records before the start offset, and a page that says nothing is left out. So equal states are
- * equal bytes.
+ * The encoding is canonical: pages omit records before the start offset and empty pages are dropped, so equal states
+ * have equal bytes.
  */
 import type { v1 } from '@barnabas/protocol';
 import { PAGE_RECORDS } from './progress.js';
@@ -23,14 +24,14 @@ export interface GroupState {
   readonly partitions: readonly PartitionState[];
 }
 
-/** In place of a start offset: the group forgets its position, and begins in the partition as a new group does. */
+/** A special start offset: the group discards its position and starts in the partition as a new group would. */
 export const FORGET = -1;
 
 export function partitionState({ place, startOffset, progress }: SharePartition): PartitionState {
   return { ...place, startOffset, pages: pagesBetween(progress.storedPages(), startOffset, Infinity) };
 }
 
-/** What the pages say of the records between these offsets. */
+/** Restricts the pages to the records between these offsets. */
 export function pagesBetween(pages: Iterable<v1.ShareGroupPage>, from: number, until: number): v1.ShareGroupPage[] {
   const left: v1.ShareGroupPage[] = [];
   for (const { page, finished, tries } of pages) {
@@ -49,13 +50,13 @@ export function pagesBetween(pages: Iterable<v1.ShareGroupPage>, from: number, u
   return left.sort((one, other) => one.page - other.page);
 }
 
-/** Without what is said of records from this offset on. */
+/** Drops the state of records at or after `endOffset`. */
 export function clipped(state: v1.ShareGroupPartitionState, endOffset: number): v1.ShareGroupPartitionState {
   const startOffset = Math.min(state.startOffset, endOffset);
   return { ...state, startOffset, pages: pagesBetween(state.pages, startOffset, endOffset) };
 }
 
-/** Puts a partition where the state has it. Records for what is so already are left out. */
+/** Returns the records that bring a partition to the given state, omitting those that would change nothing. */
 export function recordsOf(
   { groupId, topicId, partition, startOffset, pages }: PartitionState,
   known: SharePartition | undefined,

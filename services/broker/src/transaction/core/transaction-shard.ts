@@ -1,20 +1,22 @@
 /**
- * The transactional ids of one partition of __transaction_state, at the broker that leads it: their
- * coordinator. Pure; run under the rules SH1 to SH5 of coordinator/core/coordinator-shard.ts.
+ * The coordinator for the transactional ids in one partition of __transaction_state, on the broker that leads it. A
+ * pure state machine that runs under rules SH1 to SH5 in coordinator/core/coordinator-shard.ts.
  *
- *   Empty, CompleteCommit, CompleteAbort  --add-->  Ongoing  --end, time-out, next producer-->
- *   PrepareCommit or PrepareAbort  --every partition and group has been told-->  CompleteCommit, CompleteAbort
+ *   Empty, CompleteCommit, CompleteAbort  --add-->  Ongoing  --end, timeout, new producer-->
+ *   PrepareCommit or PrepareAbort  --all participants notified-->  CompleteCommit, CompleteAbort
+ *
+ * A transaction's participants ("parts" in the code) are its partitions and groups.
  *
  * Invariants:
- *   T1  the outcome is decided by one record, Prepare…, and never changes
- *   T2  the epoch grows with each end and with each producer that begins; only the current epoch adds and ends
- *   T3  the next transaction begins after every part of the one before has been told
- *   T7  where a producer may write without asking, a higher epoch is told before any producer begins with it
+ *   T1  a single Prepare… record decides the outcome, which never changes
+ *   T2  every end and every producer initialization bumps the epoch; only the current epoch may add or end
+ *   T3  the next transaction starts only after all participants of the previous one have been notified
+ *   T7  partitions where a producer may write without verification learn a higher epoch before any producer uses it
  *   T8  a request digest is stored by the record that decides its commit, and survives later producers of the id
- * The runner tells the parts only of outcomes that are committed in the log, and repeats that until each has answered.
+ * The runner sends participants only outcomes that are committed in the log, and retries until each has responded.
  *
- * That all parts have been told costs no record where the id goes on at once: its next record says it. A coordinator
- * that takes over before that tells the parts again, which changes nothing.
+ * If the id is used again immediately, completion needs no record of its own, because the id's next record implies it.
+ * A coordinator that takes over before then notifies the participants again, which is idempotent.
  * Protocol: docs/protocols/transactions.md.
  */
 import { InvariantError } from '@barnabas/common';
@@ -34,7 +36,7 @@ export interface TransactionDecision<T> {
   readonly response: T;
 }
 
-/** A producer as it stands in batch headers. */
+/** A producer's id and epoch, as in batch headers. */
 export interface ProducerIdentity {
   readonly producerId: number;
   readonly producerEpoch: number;
@@ -43,15 +45,15 @@ export interface ProducerIdentity {
 export interface InitRequest {
   readonly transactionalId: string;
   readonly timeoutMs: number;
-  /** Of a producer that goes on; undefined: a new one begins. */
+  /** The identity of a producer that is resuming, or undefined for a new producer. */
   readonly claim: ProducerIdentity | undefined;
 }
 
 export type InitAnswer =
   | ({ readonly kind: 'ready' } & ProducerIdentity)
-  /** An earlier transaction is being ended: ask again when it is. */
+  /** An earlier transaction is being completed. Retry once it has finished. */
   | { readonly kind: 'wait' }
-  /** Ask again with a new producer id. */
+  /** Retry with a newly allocated producer id. */
   | { readonly kind: 'needs-id' };
 
 export interface TransactionOf extends ProducerIdentity {
@@ -61,13 +63,13 @@ export interface TransactionOf extends ProducerIdentity {
 export interface AddRequest extends TransactionOf {
   readonly partitions: ReadonlySet<PartitionKey>;
   readonly groups: readonly string[];
-  /** Opens no transaction: the leaders commit what the producer writes to their partitions alone. */
+  /** Opens no transaction at the coordinator. Each leader commits the producer's writes to its partition on its own. */
   readonly direct: boolean;
-  /** With `direct`: not only transactions of a single batch. */
+  /** With `direct`: also covers transactions of more than one batch. */
   readonly registers: boolean;
 }
 
-/** What a leader has open of a producer. */
+/** A producer's open transaction, as reported by a leader. */
 export interface OpenAtLeader extends ProducerIdentity {
   readonly openMs: number;
 }
@@ -84,16 +86,16 @@ export interface EndRequest extends TransactionOf {
   readonly requestDigest?: Uint8Array | undefined;
 }
 
-/** A decided transaction whose parts must be told. */
+/** A decided transaction whose participants must be notified. */
 export interface Ending extends TransactionOf {
   readonly committed: boolean;
-  /** Its producer goes on: see keeps_partitions of EndPartsRequest. */
+  /** The producer keeps using its partitions. See keeps_partitions in EndPartsRequest. */
   readonly keepsPartitions: boolean;
   readonly partitions: readonly internal.GroupTopicPartitions[];
   readonly groups: readonly string[];
 }
 
-/** Where a producer goes on after its transaction without asking. */
+/** The partitions and groups that a producer may keep using after its transaction, without verification. */
 export interface KeptParts {
   readonly kept: readonly internal.GroupTopicPartitions[];
   readonly keptGroups: readonly string[];
@@ -103,16 +105,16 @@ export interface TransactionDescription extends Value {
   readonly transactionalId: string;
 }
 
-/** The last epoch that a producer id has: a sign that it is used up, which no producer writes with. */
+/** The maximum producer epoch. It marks the producer id as exhausted, and no producer writes with it. */
 export const USED_UP_EPOCH = 32_767;
 export const DEFAULT_TIMEOUT_MS = 60_000;
 const MAX_ID_LENGTH = 255;
 const REQUEST_DIGEST_BYTES = 8;
 const REMEMBERED_REQUESTS = 64;
-/** Before what could not be written is tried again. */
+/** Delay before a failed write is retried. */
 const RETRY_MS = 500;
 const EXPIRY_CHECK_MS = 3_600_000;
-/** How long the end of a transaction waits for the next record of its id to say it. */
+/** How long a completion waits to be implied by the id's next record before it gets a record of its own. */
 const COMPLETION_MS = 1_000;
 const IDLE: ReadonlySet<internal.TransactionState> = new Set([
   State.EMPTY,
@@ -122,11 +124,11 @@ const IDLE: ReadonlySet<internal.TransactionState> = new Set([
 
 export class TransactionShard {
   readonly #ids = new Map<string, Value>();
-  /** When open transactions are aborted, in monotonic milliseconds. */
+  /** The times at which open transactions are aborted, in monotonic milliseconds. */
   readonly #deadlines = new Map<string, number>();
-  /** No later than the first of them. */
+  /** A lower bound on the earliest deadline. */
   #nextDeadline = Infinity;
-  /** Complete by what the parts have answered, and not in the log: when that is written, first come first. */
+  /** Ids whose completion is not in the log yet, with the time at which to write it, in FIFO order. */
   readonly #completions = new Map<string, number>();
   #nextExpiryCheck = Infinity;
   #isLoaded = false;
@@ -141,7 +143,7 @@ export class TransactionShard {
     return this.#ids.get(transactionalId);
   }
 
-  // --- what the log says ---
+  // --- log replay ---
 
   replay({ transactionalId, value }: TransactionRecord, now: Now): void {
     this.#completions.delete(transactionalId);
@@ -169,7 +171,7 @@ export class TransactionShard {
     }
   }
 
-  /** Decided, and not told to all parts yet. */
+  /** Transactions that are decided but whose participants have not all been notified. */
   *endings(): Generator<Ending> {
     for (const [transactionalId, value] of this.#ids) {
       const ending = endingOf(transactionalId, value);
@@ -177,7 +179,7 @@ export class TransactionShard {
     }
   }
 
-  // --- what producers ask; all may throw a BarnabasError ---
+  // --- producer requests; all may throw a BarnabasError ---
 
   init(request: InitRequest, freshId: number | undefined, now: Now): TransactionDecision<InitAnswer> {
     const { transactionalId, claim } = request;
@@ -187,7 +189,7 @@ export class TransactionShard {
     if (current !== undefined && claim !== undefined) {
       checkClaim(transactionalId, current, claim);
       if (current.state === State.EMPTY && claim.producerEpoch === current.endedEpoch) {
-        // The same request again: its answer was lost.
+        // A retry after a lost response.
         const { producerId, producerEpoch } = current;
         return { records: [], response: { kind: 'ready', producerId, producerEpoch } };
       }
@@ -206,7 +208,7 @@ export class TransactionShard {
       producerEpoch,
       timeoutMs,
       state: State.EMPTY,
-      // By this the same request is known if it comes again. A new producer fences all others.
+      // Used to recognize a retry of this request. A new producer fences all others.
       endedEpoch: claim === undefined || isUsedUp ? -1 : claim.producerEpoch,
       startedMs: -1,
       updatedMs: now.wallMs,
@@ -225,7 +227,7 @@ export class TransactionShard {
     };
   }
 
-  /** Verifies that the producer may write, and adds what it is about to write to. */
+  /** Verifies that the producer may write, and adds the partitions and groups to its transaction. */
   add(request: AddRequest, now: Now, image: MetadataImage): TransactionDecision<void> {
     const { transactionalId, partitions, groups } = request;
     this.#mustNotBeAborted(request);
@@ -236,7 +238,7 @@ export class TransactionShard {
     if (isPreparing(current)) throw beingCompleted(transactionalId);
     for (const partition of partitions) checkExists(partition, image);
     const isOpen = current.state === State.ONGOING;
-    // What the leaders have of an open transaction ends with it.
+    // If a transaction is open, the partitions join it, so that the leaders' writes end with it.
     if (request.direct && !(isOpen && request.registers)) return this.#addDirect(request, current, now);
     const known = isOpen ? fromTopicPartitions(current.partitions) : NO_PARTITIONS;
     const knownGroups = isOpen ? current.groups : [];
@@ -254,7 +256,7 @@ export class TransactionShard {
     return { records: [{ transactionalId, value }], response: undefined };
   }
 
-  /** It is asked again now and then, so that an id in use does not expire. */
+  /** Leaders repeat this request periodically, so that an id in use does not expire. */
   #addDirect({ transactionalId, partitions }: AddRequest, current: Value, now: Now): TransactionDecision<void> {
     if (current.state === State.ONGOING) {
       throw new BarnabasError('INVALID_TXN_STATE', `${transactionalId} has a transaction open: end it first`);
@@ -270,8 +272,9 @@ export class TransactionShard {
   }
 
   /**
-   * From here on only an end ends what is open. Answers with what names it to `complete`; empty where nothing is open:
-   * the next transaction may have the same epoch, and must not have the same name.
+   * Prepares the open transaction, after which only an explicit request can end it. Returns the state to pass to
+   * `complete`. The state is empty if nothing is open, because the next transaction may have the same epoch and must
+   * not match it.
    */
   prepare(
     request: TransactionOf & { readonly hasWritten?: boolean | undefined },
@@ -294,7 +297,9 @@ export class TransactionShard {
     return { records: [{ transactionalId, value }], response };
   }
 
-  /** Ends what is open: commits what `state` names, and aborts all else. Undefined: nothing is open. */
+  /**
+   * Commits the open transaction if `state` identifies it, and aborts it otherwise. Returns undefined if none is open.
+   */
   complete(transactionalId: string, state: string, now: Now): TransactionDecision<boolean | undefined> {
     checkTransactionalId(transactionalId);
     const wanted = state === '' ? undefined : parsePreparedState(state);
@@ -303,7 +308,7 @@ export class TransactionShard {
     const isWanted = (epoch: number): boolean =>
       wanted?.producerId === current.producerId && wanted.producerEpoch === epoch;
     if (current.state !== State.ONGOING) {
-      // The same call again, or a producer that had ended it before it died.
+      // Either a retry, or the producer ended the transaction before it died.
       const response = isWanted(current.endedEpoch) && current.state !== State.EMPTY ? !isAborted(current) : undefined;
       return { records: [], response };
     }
@@ -311,7 +316,7 @@ export class TransactionShard {
     return { records: [preparing(transactionalId, current, commit, now)], response: commit };
   }
 
-  /** Decides the outcome. Asked again, it answers as before. */
+  /** Decides the outcome. A retry gets the same response. */
   end(request: EndRequest, now: Now): TransactionDecision<ProducerIdentity> {
     const { transactionalId, producerId, producerEpoch, commit, keepsPartitions } = request;
     const current = this.#ids.get(transactionalId);
@@ -335,13 +340,16 @@ export class TransactionShard {
       return { records: [preparing(transactionalId, decided, commit, now, kept)], response: next };
     }
     if (isPreparing(current)) throw beingCompleted(transactionalId);
-    // Nothing was added. What is late of it must not open the next one: the epoch grows all the same.
+    // The transaction is empty. Bump the epoch anyway, so that its delayed requests cannot open the next one.
     const state = commit ? State.COMPLETE_COMMIT : State.COMPLETE_ABORT;
     const value: Value = { ...current, ...next, endedEpoch: producerEpoch, state, updatedMs: now.wallMs };
     return { records: [{ transactionalId, value }], response: next };
   }
 
-  /** Every part has been told; in those `kept` the producer goes on without asking. The log hears of it later. */
+  /**
+   * Marks all participants as notified. The producer may keep using those in `kept` without verification. The record is
+   * written later.
+   */
   told({ transactionalId, producerEpoch }: Ending, { kept, keptGroups }: KeptParts, now: Now): void {
     const current = this.#ids.get(transactionalId);
     if (current === undefined || !isPreparing(current) || current.producerEpoch !== producerEpoch) return;
@@ -361,7 +369,7 @@ export class TransactionShard {
     this.#completions.set(transactionalId, now.monotonicMs + COMPLETION_MS);
   }
 
-  /** For operators: aborts what is open, also at leaders. */
+  /** Aborts the open transaction on an operator's request, including one that is open only at leaders. */
   abort(transactionalId: string, now: Now): TransactionDecision<void> {
     const current = this.#ids.get(transactionalId);
     if (current === undefined) throw notFound(transactionalId);
@@ -371,7 +379,7 @@ export class TransactionShard {
     return { records: [preparing(transactionalId, current, false, now)], response: undefined };
   }
 
-  /** Aborts what leaders have had open for too long, and says when that may be so of the rest. */
+  /** Aborts transactions that have been open at leaders past their timeout. Returns the time left for the others. */
   expire(open: readonly OpenAtLeader[], now: Now): TransactionDecision<TimeLeft[]> {
     const asked = new Map(open.map((one) => [one.producerId, one]));
     const records: TransactionRecord[] = [];
@@ -382,7 +390,7 @@ export class TransactionShard {
       const leftMs = value.timeoutMs - one.openMs;
       const isLeaders = value.directPartitions.length + value.directGroups.length > 0 && !value.prepared;
       if (leftMs <= 0 && isLeaders) records.push(preparing(transactionalId, value, false, now));
-      // Of any other this shard keeps the time.
+      // This shard tracks the timeout itself, unless the transaction is open only at leaders.
       else response.push({ producerId: value.producerId, leftMs: isLeaders ? leftMs : value.timeoutMs });
     }
     return { records, response };
@@ -399,7 +407,7 @@ export class TransactionShard {
     return { records: [], response: { transactionalId, ...value } };
   }
 
-  // --- what time brings ---
+  // --- timers ---
 
   get wakeAt(): number {
     const [nextCompletion = Infinity] = this.#completions.values();
@@ -431,7 +439,7 @@ export class TransactionShard {
     return records.length === 0 ? [] : [{ records, response: undefined }];
   }
 
-  /** A part whose topic is deleted is left out when the parts are told. */
+  /** Nothing to do: partitions of deleted topics are skipped when participants are notified. */
   metadataChanged(): TransactionDecision<void> {
     return { records: [], response: undefined };
   }
@@ -461,13 +469,13 @@ export class TransactionShard {
 
   #mustNotBeAborted({ transactionalId, producerId, producerEpoch }: TransactionOf): void {
     const ended = this.#ids.get(transactionalId);
-    // No other producer has begun with the id: this one may go on with its next transaction.
+    // No other producer has taken over the id, so this one may continue with its next transaction.
     if (ended?.producerId === producerId && ended.endedEpoch === producerEpoch && isAborted(ended)) {
       throw aborted(transactionalId, ended);
     }
   }
 
-  /** The id, where this producer has it. */
+  /** Returns the id's state if this producer owns it, and throws otherwise. */
   #current(request: TransactionOf): Value {
     const { transactionalId, producerId, producerEpoch } = request;
     const current = this.#ids.get(transactionalId);
@@ -483,14 +491,14 @@ export function isPreparing({ state }: Pick<Value, 'state'>): boolean {
   return state === State.PREPARE_COMMIT || state === State.PREPARE_ABORT;
 }
 
-/** Partitions take what its producer writes with the present epoch. */
+/** Whether any participant accepts the producer's writes in the current epoch. */
 function mayBeWritten({ state, directPartitions, directGroups }: Value): boolean {
   return state === State.ONGOING || directPartitions.length + directGroups.length > 0;
 }
 
 const isAborted = ({ state }: Value): boolean => state === State.PREPARE_ABORT || state === State.COMPLETE_ABORT;
 
-/** What is to be told of a decided transaction; undefined for any other. */
+/** The notification for a decided transaction's participants, or undefined in any other state. */
 export function endingOf(transactionalId: string, value: Value | undefined): Ending | undefined {
   if (value === undefined || !isPreparing(value)) return undefined;
   const { producerId, producerEpoch, partitions, groups, keepsPartitions, state } = value;
@@ -498,25 +506,25 @@ export function endingOf(transactionalId: string, value: Value | undefined): End
   return { transactionalId, producerId, producerEpoch, committed, keepsPartitions, partitions, groups };
 }
 
-/** Everywhere the producer may have written in its transaction. */
+/** All partitions to which the producer may have written in its transaction. */
 export function allPartitions({ partitions, directPartitions }: Value): Value['partitions'] {
   if (directPartitions.length === 0) return partitions;
   return toTopicPartitions(new Set([...fromTopicPartitions(partitions), ...fromTopicPartitions(directPartitions)]));
 }
 
-/** The same of offsets. */
+/** All groups for which the producer may have committed offsets in its transaction. */
 export function allGroups({ groups, directGroups }: Value): string[] {
   return [...new Set([...groups, ...directGroups])];
 }
 
-/** What only leaders knew is the coordinator's from here on. */
+/** Turns a transaction that only leaders knew about into one that the coordinator tracks. */
 function opened(current: Value, now: Now): Value {
   const parts = { partitions: allPartitions(current), groups: allGroups(current) };
   const direct = { directPartitions: [], directGroups: [] };
   return { ...current, state: State.ONGOING, startedMs: now.wallMs, ...parts, ...direct };
 }
 
-/** The record that decides a transaction, and raises the epoch wherever its producer may write. */
+/** Builds the record that decides a transaction and bumps the epoch wherever its producer may write. */
 function preparing(
   transactionalId: string,
   current: Value,
@@ -541,7 +549,7 @@ function preparing(
   return { transactionalId, value };
 }
 
-/** Remembers a committed request, and forgets the oldest one beyond the limit. */
+/** Records a committed request's digest, evicting the oldest one if the limit is reached. */
 function withRequest(current: Value, digest: Uint8Array | undefined): Value {
   if (digest === undefined) return current;
   if (digest.length !== REQUEST_DIGEST_BYTES) {
@@ -584,10 +592,10 @@ export function checkTransactionalId(transactionalId: string): void {
   );
 }
 
-/** A producer goes on only if no other has begun meanwhile. */
+/** A producer may resume only if no other producer has taken over the id. */
 function checkClaim(transactionalId: string, current: Value, claim: ProducerIdentity): void {
   const { producerId, producerEpoch } = claim;
-  // A producer that writes knows its epoch: a claim to the one before is late.
+  // A producer with an open transaction knows its epoch, so a claim to the previous epoch is stale.
   const mayNotKnow = current.state !== State.ONGOING && producerEpoch >= 0;
   const isIts = producerEpoch === current.producerEpoch || (mayNotKnow && producerEpoch === current.endedEpoch);
   if (producerId !== current.producerId || !isIts) throw fenced({ transactionalId, ...claim }, current);

@@ -1,4 +1,4 @@
-/** The only way in which the members of a streams group change: one record (apply-record.ts says when). */
+/** Applies one record to a streams group, which is the only way its members change. Called from apply-record.ts. */
 import { unreachable } from '@barnabas/common';
 import { memberStateFrom } from '../member-state.js';
 import type { GroupRecord } from '../record.js';
@@ -11,7 +11,7 @@ export type StreamsRecord = Extract<
   { type: 'streamsTopology' | 'streamsMember' | 'streamsTarget' | 'streamsAssignment' }
 >;
 
-/** Undefined where nothing is left. */
+/** Returns undefined if no streams state remains. */
 export function applyStreamsRecord(before: StreamsImage | undefined, record: StreamsRecord): StreamsImage | undefined {
   const after = applied(before ?? NO_STREAMS, record);
   return after.topology === undefined && after.members.size === 0 ? undefined : after;
@@ -60,7 +60,7 @@ const NOTHING_ASSIGNED = {
   assignmentVersion: 0,
 } as const;
 
-/** A member of whom no record has told anything. */
+/** The initial state of a member before any of its records are applied. */
 function unassigned(id: string): StreamsMember {
   const who = { instanceId: '', rackId: '', clientId: '', clientHost: '', processId: '' };
   const what = { rebalanceTimeoutMs: 0, topologyEpoch: 0, userEndpoint: undefined, clientTags: {} };

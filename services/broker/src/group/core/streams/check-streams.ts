@@ -1,4 +1,4 @@
-/** The invariants of streams-image.ts: of a whole group, or of members whose records have changed. */
+/** Checks the invariants of streams-image.ts, for a whole group or for the members whose records have changed. */
 import { InvariantError } from '@barnabas/common';
 import type { GroupImage } from '../group-image.js';
 import { blockerOf, heldBy } from './streams-image.js';

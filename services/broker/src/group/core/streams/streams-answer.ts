@@ -1,4 +1,7 @@
-/** What the coordinator tells a member of a streams group: its tasks, what keeps the group from its work, whom to ask for state. */
+/**
+ * Builds the heartbeat response for a streams group member: its tasks, any conditions that block the group, and the
+ * endpoints for querying state.
+ */
 import { v1 } from '@barnabas/protocol';
 import { STATIC_LEAVING_EPOCH } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
@@ -35,7 +38,7 @@ export function answerTo(request: StreamsHeartbeat, group: GroupImage, context: 
   };
 }
 
-/** For a member that has left. */
+/** The response for a member that has left. */
 export const goneAnswer = (memberEpoch: number): StreamsAnswer =>
   v1.StreamsGroupHeartbeatResponse.create({ memberEpoch });
 
@@ -64,7 +67,7 @@ function statusesOf(
 }
 
 interface Endpoints {
-  /** Another number for other endpoints; 0 for none. */
+  /** A hash that changes when the endpoints do, or 0 if there are none. */
   readonly epoch: number;
   readonly endpoints: v1.StreamsEndpointPartitions[];
 }
@@ -72,7 +75,7 @@ interface Endpoints {
 const NO_ENDPOINTS: Endpoints = { epoch: 0, endpoints: [] };
 const MAX_INT32 = 2 ** 31 - 1;
 
-/** Every heartbeat looks at them, and assignments change rarely. */
+/** Cached, because every heartbeat needs the endpoints and assignments rarely change. */
 const known = new WeakMap<StreamsImage, { readonly topology: ConfiguredTopology; readonly found: Endpoints }>();
 
 function endpointsOf(streams: StreamsImage, topology: ConfiguredTopology | undefined): Endpoints {

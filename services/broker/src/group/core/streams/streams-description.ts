@@ -1,4 +1,4 @@
-/** A streams group as administrators see it: in full, or like any group, by the partitions that its tasks read. */
+/** Describes a streams group for admin requests, either in full or as an ordinary group, by its tasks' partitions. */
 import type { MetadataImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { TopicPartitionId } from '../../../coordinator/core/partition-key.js';
@@ -43,7 +43,7 @@ export function describeStreamsGroup(
   return { groupId, state, epoch, targetEpoch, topology, members, error: undefined };
 }
 
-/** For tools that know nothing of tasks. */
+/** Describes the group for tools that are unaware of tasks. */
 export function describeAsGroup(group: GroupImage, image: MetadataImage | undefined): DescribedGroup {
   const { id: groupId, epoch, targetEpoch, streams = NO_STREAMS } = group;
   const topology = image && topologyOf(group, image);

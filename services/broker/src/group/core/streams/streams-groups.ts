@@ -1,9 +1,9 @@
 /**
- * The streams groups of one shard: what its members and clients ask, and what time brings.
+ * The streams groups of one shard: member and client requests, and timers.
  *
- * Owns: sessions, deadlines for giving tasks up, the pause in which the first member waits for others, and how much state
- * members have told of. These stand in no record: a new coordinator gives every member the whole time again. Does not own:
- * what a group decides (streams-heartbeat.ts).
+ * Owns: sessions, task revocation deadlines, the initial rebalance delay, and the task offsets that members report.
+ * None of these is persisted, so a new coordinator gives every member the full timeout again. Does not own: group
+ * decisions (streams-heartbeat.ts).
  * Protocol: docs/protocols/groups.md, section 14.
  */
 import type { MetadataImage } from '@barnabas/metadata';
@@ -30,17 +30,17 @@ import type { StreamsContext } from './streams-target.js';
 import { parseTaskKey, taskId } from './tasks.js';
 import { readBy } from './topology.js';
 
-/** Before a member that could not be removed is due again. */
+/** Delay before retrying the removal of a member. */
 const RETRY_MS = 500;
 
 export class StreamsGroups {
   readonly #sessions = new Deadlines();
-  /** For giving tasks up; and, of groups, for the first assignment. */
+  /** Members' revocation deadlines, and groups' initial rebalance delays. */
   readonly #waits = new Deadlines();
   readonly #delayed = new Set<string>();
-  /** By group and member, with the version of the assignment that is to be given up. */
+  /** The version of the assignment being revoked, by group and member. */
   readonly #revocations = new Map<string, number>();
-  /** How much state members have, as they have told last, by group and member. */
+  /** The task offsets that members last reported, by group and member. */
   readonly #told = new Map<string, Told>();
 
   constructor(
@@ -48,18 +48,18 @@ export class StreamsGroups {
     private readonly groups: Groups,
   ) {}
 
-  /** When `tick` has something to do, in monotonic milliseconds. */
+  /** When `tick` is next due, in monotonic milliseconds. */
   get wakeAt(): number {
     return Math.min(this.#sessions.next, this.#waits.next);
   }
 
-  /** A group that has such members. */
+  /** Returns the group if it has streams members. */
   find(groupId: string): GroupImage | undefined {
     const group = this.groups.get(groupId);
     return group?.streams === undefined || group.streams.members.size === 0 ? undefined : group;
   }
 
-  /** The records have spoken of a member: it may have come, gone, or have tasks to give up. */
+  /** Updates the timers after a member's records have changed: it may have joined, left, or have tasks to revoke. */
   follow(groupId: string, memberId: string, now: Now): void {
     const [due, id] = [{ groupId, memberId }, `${groupId}\n${memberId}`];
     const member = this.groups.get(groupId)?.streams?.members.get(memberId);
@@ -76,7 +76,7 @@ export class StreamsGroups {
     }
   }
 
-  /** All has been replayed: members get their whole sessions again. */
+  /** Called after replay. Every member gets a full session timeout. */
   loaded(now: Now): void {
     for (const { id: groupId, streams } of this.groups.values()) {
       for (const memberId of streams?.members.keys() ?? []) {
@@ -110,13 +110,13 @@ export class StreamsGroups {
     return plan.decide(answer);
   }
 
-  /** What time asks for: sessions that are over, tasks that were not given up in time, first assignments. */
+  /** Handles expired sessions, overdue revocations and delayed initial assignments. */
   tick(now: Now, image: MetadataImage): Decision<void> {
     const plan = new Plan(this.groups);
     const context = this.#context(image);
     const remove = (due: Due): void => {
       if (this.find(due.groupId)?.streams?.members.has(due.memberId) !== true) return;
-      // Until its records are written.
+      // Retry until the removal records are written.
       this.#sessions.set(due, now.monotonicMs + RETRY_MS);
       if (plan.group(due.groupId).streams?.members.has(due.memberId) !== true) return;
       removeStreamsMember(plan, due.groupId, due.memberId, now, context);
@@ -131,14 +131,14 @@ export class StreamsGroups {
     return plan.decide(undefined);
   }
 
-  /** Topics may have come, grown or gone. */
+  /** Topics may have been created, expanded or deleted. */
   metadataChanged(plan: Plan, image: MetadataImage): void {
     for (const { id } of this.groups.values()) {
       if (this.find(id) !== undefined) refreshTasks(plan, id, false, this.#context(image));
     }
   }
 
-  /** Throws GROUP_ID_NOT_FOUND, also for a group of another kind. */
+  /** Throws GROUP_ID_NOT_FOUND, including for a group of another type. */
   describe(groupId: string, image: MetadataImage): v1.DescribedStreamsGroup {
     checkGroupId(groupId);
     const group = this.groups.get(groupId);
@@ -154,11 +154,11 @@ export class StreamsGroups {
   }
 
   /**
-   * Throws where a member may not commit: STALE_MEMBER_EPOCH where a task was not yet, or is no more, its own at that epoch
-   * (KIP-1251).
+   * Throws if the member may not commit. The error is STALE_MEMBER_EPOCH if it did not yet own a task at that epoch, or
+   * no longer owns it (KIP-1251).
    */
   checkCommitter(group: GroupImage, { offsets, ...claim }: CommitRequest, image: MetadataImage): void {
-    // The transactional id says whether the producer is the last of its name.
+    // Stale producers are fenced through their transactional id instead.
     if (claim.memberId === '' && claim.transaction !== undefined) return;
     const member = claimed(group, claim);
     if (claim.memberEpoch === member.epoch) return;
@@ -181,7 +181,7 @@ export class StreamsGroups {
     throw staleEpoch(member, claim.memberEpoch);
   }
 
-  /** A member asks where to go on. */
+  /** Validates a member that is fetching its committed offsets. */
   checkReader(group: GroupImage, claim: MemberClaim): void {
     const member = claimed(group, claim);
     if (claim.memberEpoch !== member.epoch) throw staleEpoch(member, claim.memberEpoch);

@@ -1,10 +1,10 @@
 /**
- * StreamsGroupHeartbeat: the one call by which instances of a stream processor join, live, confirm tasks, and leave
- * (KIP-1071). Decides; changes nothing.
+ * StreamsGroupHeartbeat: the single call with which stream processor instances join, stay alive, acknowledge tasks and
+ * leave (KIP-1071). It produces a decision and modifies no state.
  *
- * Errors: those of streams-request.ts; UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH (join again, without tasks);
- * GROUP_MAX_SIZE_REACHED; UNRELEASED_INSTANCE_ID (another member still has the instance id: try again later);
- * FENCED_INSTANCE_ID (another has taken over: stop); INVALID_REQUEST (another topology than the others').
+ * Errors: those of streams-request.ts; UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH (rejoin with no tasks);
+ * GROUP_MAX_SIZE_REACHED; UNRELEASED_INSTANCE_ID (another member still has the instance id: retry later);
+ * FENCED_INSTANCE_ID (another member has taken over: stop); INVALID_REQUEST (the topology differs from the group's).
  * Protocol: docs/protocols/groups.md, section 14.
  */
 import { BarnabasError, internal } from '@barnabas/protocol';
@@ -53,7 +53,7 @@ export function streamsHeartbeat(
   }
 }
 
-/** Takes a member out of its group: it left, or was not heard from, or was late to give tasks up. */
+/** Removes a member that has left, has timed out, or did not revoke its tasks in time. */
 export function removeStreamsMember(
   plan: Plan,
   groupId: string,
@@ -95,7 +95,7 @@ function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): S
   return settle(plan, request, { isChanged, report: OWNS_NOTHING }, context);
 }
 
-/** Members have an epoch of 1 at least: with 0 they would join again. */
+/** Starts the group at epoch 1 or higher, because a member with epoch 0 would join again. */
 function begin(plan: Plan, groupId: string): void {
   const group = plan.group(groupId);
   if (group.targetEpoch > 0) return;
@@ -103,7 +103,7 @@ function begin(plan: Plan, groupId: string): void {
   plan.add(groupRecord(group, { epoch, emptySinceMs: -1 }), targetRecord(groupId, epoch));
 }
 
-/** `isAlone`: there are no others who work by the topology that the group has. */
+/** `isAlone` means that no other member is running the group's current topology. */
 function takeTopology(plan: Plan, { groupId, topology }: StreamsHeartbeat, isAlone: boolean): void {
   const { topology: current, shutdownBy } = plan.group(groupId).streams ?? NO_STREAMS;
   if (topology === undefined) return;
@@ -118,7 +118,7 @@ function takeTopology(plan: Plan, { groupId, topology }: StreamsHeartbeat, isAlo
   }
 }
 
-/** A static member has come back: it gets what it had, and nothing moves. */
+/** Gives a returning static member its previous tasks, so that none move. */
 function takeOver(plan: Plan, groupId: string, old: StreamsMember, memberId: string): void {
   plan.add(
     ...streamsMemberTombstones(groupId, old.id),
@@ -127,7 +127,7 @@ function takeOver(plan: Plan, groupId: string, old: StreamsMember, memberId: str
   );
 }
 
-// --- living ---
+// --- regular heartbeats ---
 
 function live(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsAnswer {
   const member = memberOf(plan, request);
@@ -139,14 +139,14 @@ function live(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): S
     [...tasks.keys()].every((key) => member.assigned.has(key));
   if (memberEpoch !== member.epoch && !hasMissedAnAnswer) throw fencedEpoch(member, memberEpoch);
   takeTopology(plan, request, plan.group(groupId).streams?.members.size === 1);
-  // What comes late speaks of what was: see reportOf in ../heartbeat.ts.
+  // A delayed heartbeat reports stale ownership. See reportOf in ../heartbeat.ts.
   const isOld = appliedVersion !== 0 && appliedVersion !== member.assignmentVersion;
   const report: OwnershipReport =
     tasks === undefined || isOld ? UNKNOWN_OWNERSHIP : { kind: 'owns', partitions: new Set(tasks.keys()) };
   return settle(plan, request, { isChanged: describe(plan, request), report }, context);
 }
 
-/** The member that a request speaks for. */
+/** Returns the member for which the request was sent, or throws. */
 export function memberOf(
   plan: Plan,
   { groupId, memberId, instanceId = '' }: Pick<StreamsHeartbeat, 'groupId' | 'memberId' | 'instanceId'>,
@@ -175,7 +175,7 @@ function fencedEpoch(member: StreamsMember, memberEpoch: number): BarnabasError 
   );
 }
 
-/** Writes down how the member describes itself, if that has changed; true if tasks may have to go elsewhere. */
+/** Records the member's description if it has changed. Returns true if tasks may need to be reassigned. */
 function describe(plan: Plan, request: StreamsHeartbeat): boolean {
   const { groupId, memberId, instanceId, rackId, clientId, clientHost, processId } = request;
   const { rebalanceTimeoutMs, topology, userEndpoint, clientTags } = request;
@@ -205,7 +205,7 @@ function describe(plan: Plan, request: StreamsHeartbeat): boolean {
   return known === undefined || isNews('processId') || isNews('topologyEpoch');
 }
 
-/** Brings the tasks up to date and the member as near to them as can be. */
+/** Updates the target assignment, and reconciles the member as far as possible. */
 function settle(
   plan: Plan,
   request: StreamsHeartbeat,
@@ -232,14 +232,14 @@ function reconciled(group: GroupImage, member: StreamsMember, report: OwnershipR
     target,
     targetEpoch,
     report,
-    // Most heartbeats change nothing, and need no look at the others.
+    // Computed lazily, because most heartbeats change nothing and need not examine other members.
     ownerOf: (key) => (find ??= blockerOf(streams, member))(key),
   });
 }
 
 // --- leaving ---
 
-/** A static member's place is kept until its session is over; what it was giving up is given up. */
+/** A static member keeps its assignment until its session expires. Tasks pending revocation are released. */
 function leaveForAMoment(plan: Plan, request: StreamsHeartbeat): void {
   const { groupId } = request;
   const member = memberOf(plan, request);

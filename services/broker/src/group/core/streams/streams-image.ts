@@ -1,10 +1,10 @@
 /**
- * What the records of a group say of its members that are instances of a stream processor. Immutable, as group-image.ts is,
- * whose epochs count here too: `epoch` is the group's, `targetEpoch` that of the tasks that members are to have.
+ * The stored state of a streams group's members. Like group-image.ts it is immutable, and it uses that image's epochs:
+ * `epoch` is the group epoch, and `targetEpoch` is the epoch of the target task assignment.
  *
  * Invariants (checked by check-streams.ts after every change):
- *   SI1  a task is active at one member at most, and a process has it once
- *   SI2  no member's epoch is above targetEpoch
+ *   SI1  a task is active on at most one member, and a process has at most one copy of it
+ *   SI2  no member's epoch exceeds targetEpoch
  */
 import { PersistentMap } from '@barnabas/metadata';
 import type { internal, v1 } from '@barnabas/protocol';
@@ -13,45 +13,45 @@ import type { CurrentAssignment } from '../reconciliation.js';
 import { idOfKey, parseTaskKey } from './tasks.js';
 import type { TaskKey } from './tasks.js';
 
-/** Its partitions are tasks here: see tasks.ts. */
+/** The assignment holds tasks instead of partitions. See tasks.ts. */
 export interface StreamsMember extends CurrentAssignment, Readonly<internal.StreamsMemberValue> {
   readonly id: string;
-  /** Tasks that it is to have. */
+  /** The member's target tasks. */
   readonly target: ReadonlySet<TaskKey>;
 }
 
 export interface StreamsImage {
   readonly topology: v1.StreamsTopology | undefined;
-  /** The member that has asked all to end; empty: none. */
+  /** The member that requested an application shutdown, or empty if none has. */
   readonly shutdownBy: string;
   readonly members: PersistentMap<string, StreamsMember>;
 }
 
-/** What such members are, as protocol types name it. */
+/** The protocol type of streams groups. */
 export const STREAMS = 'streams';
 
 export const NO_STREAMS: StreamsImage = { topology: undefined, shutdownBy: '', members: PersistentMap.empty() };
 
-/** In order of ids: the same in every process. */
+/** Members sorted by id, so that the order is the same in every process. */
 export function sortedStreamsMembers({ members }: StreamsImage): StreamsMember[] {
   return [...members.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
 }
 
-/** The static member of this name. */
+/** Returns the static member with this instance id. */
 export function holderOf({ members }: StreamsImage, instanceId: string): StreamsMember | undefined {
   if (instanceId === '') return undefined;
   return [...members.values()].find((member) => member.instanceId === instanceId);
 }
 
-/** All that a member has, also what it is giving up. */
+/** All of a member's tasks, including those being revoked. */
 export function* heldBy({ assigned, pendingRevocation }: CurrentAssignment): Generator<[TaskKey, number]> {
   yield* assigned as OwnedPartitions;
   yield* pendingRevocation as OwnedPartitions;
 }
 
 /**
- * Who keeps a member from taking a task: the one that works on it, and others in its own process that have it in any way,
- * since a process has one directory for the state of a task.
+ * Returns a function that finds the member that blocks `self` from taking a task. That is the task's active owner, or
+ * any member in the same process that holds it in any role, since a process has one state directory per task.
  */
 export function blockerOf({ members }: StreamsImage, self: StreamsMember): (key: TaskKey) => string | undefined {
   const active = new Map<string, string>();

@@ -1,4 +1,4 @@
-/** Makes the records of streams groups, so that each is written in one way. */
+/** Builders for streams group records, so that each record type is written in only one way. */
 import type { internal } from '@barnabas/protocol';
 import { STATES } from '../member-state.js';
 import type { CurrentAssignment } from '../reconciliation.js';
@@ -43,7 +43,7 @@ export function streamsAssignmentRecord(groupId: string, memberId: string, curre
   return { type: 'streamsAssignment', key: { groupId, memberId }, value };
 }
 
-/** A member is no more. What it had goes first: nothing is left of it that others could not take. */
+/** Deletes a member. Its current assignment goes first, so that its tasks are free for others. */
 export function streamsMemberTombstones(groupId: string, memberId: string): GroupRecord[] {
   const key = { groupId, memberId };
   return [
@@ -53,7 +53,7 @@ export function streamsMemberTombstones(groupId: string, memberId: string): Grou
   ];
 }
 
-/** All that a group without members has left of them. */
+/** Deletes the remaining streams state of an empty group. */
 export function streamsTombstones(groupId: string, streams: StreamsImage | undefined): GroupRecord[] {
   return streams === undefined ? [] : [{ type: 'streamsTopology', key: { groupId }, value: undefined }];
 }

@@ -1,5 +1,5 @@
 /**
- * What a member of a streams group says in a heartbeat and is answered, and what of it is refused whatever the group:
+ * The streams heartbeat request and response, and the validation that does not depend on group state. Errors:
  * INVALID_GROUP_ID, INVALID_REQUEST, INVALID_TOPIC_EXCEPTION.
  */
 import { BarnabasError } from '@barnabas/protocol';

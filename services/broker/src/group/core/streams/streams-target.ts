@@ -1,8 +1,8 @@
 /**
- * Gives a streams group a new epoch and the tasks that its members are to have, where members, the topology, its topics or
- * settings ask for it.
+ * Bumps a streams group's epoch and computes a new target task assignment when its members, topology, topics or
+ * settings change.
  *
- * Record order: the group's epoch first, the target's epoch last, as in target-assignment.ts.
+ * The group epoch is written first and the target epoch last, as in target-assignment.ts.
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import type { v1 } from '@barnabas/protocol';
@@ -20,19 +20,19 @@ import type { ConfiguredTopology } from './topology.js';
 export interface StreamsContext {
   readonly settings: GroupSettings;
   readonly image: MetadataImage;
-  /** Whether others may join in the next moments: tasks are assigned then. */
+  /** Whether the group is in its initial rebalance delay. Tasks are assigned after it. */
   readonly isDelayed: (groupId: string) => boolean;
-  /** Records of state that a member has told of, by task (`taskId`). */
+  /** The state offsets that a member has reported, by task (`taskId`). */
   readonly offsetsOf: (groupId: string, memberId: string) => ReadonlyMap<string, number>;
 }
 
-/** Topologies and topics change rarely, and every heartbeat looks at them. */
+/** Cached, because every heartbeat needs the result, and topologies and topics rarely change. */
 const configured = new WeakMap<
   v1.StreamsTopology,
   { readonly topics: MetadataImage['topics']; readonly result: ConfiguredTopology }
 >();
 
-/** What can be worked on; undefined before a member has described it. */
+/** Returns the topology resolved against the cluster's topics, or undefined until a member has sent one. */
 export function topologyOf(
   { streams }: GroupImage,
   { topics }: Pick<MetadataImage, 'topics'>,
@@ -49,11 +49,11 @@ export function topologyOf(
   return result;
 }
 
-/** Whether tasks can be given out: topics are missing, or do not fit together, where not. */
+/** Whether tasks can be assigned. False if topics are missing or incompatible. */
 export const isReady = (group: GroupImage, image: Pick<MetadataImage, 'topics'>): boolean =>
   topologyOf(group, image)?.problem === undefined;
 
-/** Brings the group's epoch and the tasks of its members in step with what there is. `isChanged`: members are others. */
+/** Brings the group epoch and target tasks up to date. `isChanged` means that the members have changed. */
 export function refreshTasks(plan: Plan, groupId: string, isChanged: boolean, context: StreamsContext): void {
   const { settings, image, isDelayed, offsetsOf } = context;
   const before = plan.group(groupId);

@@ -1,12 +1,12 @@
 /**
- * Divides the tasks of a stream processor among its members. Pure and deterministic.
+ * Assigns a stream processor's tasks to its members. Pure and deterministic.
  *
- *   1. Active tasks with state are balanced among members, and then all active tasks: no member has two more than another.
- *   2. Within that a task stays where it is; else it goes where its state is: to a standby, then to a process that has
- *      told of its state. Only then to the process with the least to do.
- *   3. Copies of state are in other processes than the task itself, and stay where they are, too.
+ *   1. Stateful active tasks are balanced first, then all active tasks, to within one task per member.
+ *   2. Subject to that, a task stays where it is. Otherwise it follows its state: to a standby, then to a process
+ *      that has reported state for it. Failing that, it goes to the least loaded process.
+ *   3. Standby tasks are placed in other processes than the active task, and are also sticky.
  *
- * A member that fetches state to take a task over (`warmup`) comes first: it was chosen before.
+ * A member that is warming up a task (`warmup`) has priority, because it was already chosen to take it over.
  */
 import { assert, InvariantError } from '@barnabas/common';
 import type { OwnedPartitions } from '../../../coordinator/core/partition-key.js';
@@ -17,11 +17,11 @@ import type { ConfiguredSubtopology } from './topology.js';
 export interface AssigningMember {
   readonly id: string;
   readonly processId: string;
-  /** What it was to have until now. */
+  /** The member's current target. */
   readonly target: ReadonlySet<TaskKey>;
-  /** What it has. */
+  /** The member's current tasks. */
   readonly assigned: OwnedPartitions;
-  /** Records of state that it has on disk, by task (`taskId`). */
+  /** How many records of state the member has on disk, by task (`taskId`). */
   readonly offsets: ReadonlyMap<string, number>;
 }
 
@@ -34,12 +34,12 @@ interface Worker {
 
 interface Process {
   readonly workers: Worker[];
-  /** In whatever role. */
+  /** The process's tasks, in any role. */
   readonly tasks: Set<string>;
   count: number;
 }
 
-/** What each member is to have; every member has an entry. */
+/** Returns each member's target tasks. Every member has an entry. */
 export function assignTasks(
   subtopologies: readonly ConfiguredSubtopology[],
   members: readonly AssigningMember[],
@@ -62,9 +62,9 @@ export function assignTasks(
 
 class Division {
   readonly #workers: readonly Worker[];
-  /** Who was to have a task, or has it, by role. */
+  /** The members that hold a task or have it in their previous target, by role. */
   readonly #before: Readonly<Record<TaskRole, ReadonlyMap<string, readonly Worker[]>>>;
-  /** Who has told of a task's state, the most of it first. */
+  /** The members that have reported state for a task, most caught-up first. */
   readonly #state: ReadonlyMap<string, readonly Worker[]>;
 
   constructor(members: readonly AssigningMember[]) {
@@ -89,7 +89,7 @@ class Division {
       for (const [task, offset] of offsets) state.set(task, [...(state.get(task) ?? []), { worker, offset }]);
       return worker;
     });
-    // Where a task is on its way, it goes on.
+    // Targets come first, so that a task that is already moving continues to its destination.
     for (const [worker, keys] of [...targets, ...owned]) {
       for (const key of keys) {
         const task = parseTaskKey(key);
@@ -105,7 +105,7 @@ class Division {
     );
   }
 
-  /** `total`: the active tasks that there are after these. */
+  /** `total` is the number of active tasks once these have been assigned. */
   assignActive(tasks: readonly Task[], total: number): void {
     const least = Math.floor(total / this.#workers.length);
     const extras = total % this.#workers.length;
@@ -116,7 +116,7 @@ class Division {
       worker.active += 1;
       this.#give(worker, 'active', task);
     };
-    // Tasks of one number go together, so that what is joined is spread alike.
+    // Sort by partition number, so that joined tasks are distributed in the same way.
     let left = tasks.toSorted((one, other) => one.partition - other.partition || compareTasks(one, other));
     const keep = (candidates: (task: string) => readonly Worker[]): void => {
       left = left.filter((task) => {
@@ -136,7 +136,7 @@ class Division {
     }
   }
 
-  /** As many as there are other processes for. */
+  /** Assigns as many standbys as there are other processes for, up to `replicas`. */
   assignStandbys(tasks: readonly Task[], replicas: number): void {
     const active = this.#workers.reduce((sum, worker) => sum + worker.active, 0);
     const most = Math.ceil((active + tasks.length * replicas) / this.#workers.length);
@@ -173,7 +173,7 @@ class Division {
 const NOBODY: readonly Worker[] = [];
 const ROLES_WITH_STATE: readonly TaskRole[] = ['standby', 'active', 'warmup'];
 
-/** Of those that may take more: in the process with the least to do, and there the member with the least. */
+/** Among the eligible members, picks the least loaded member of the least loaded process. */
 function leastLoaded(workers: readonly Worker[], mayTake: (worker: Worker) => boolean): Worker | undefined {
   const load = ({ process }: Worker): number => process.count / process.workers.length;
   let best: Worker | undefined;

@@ -1,12 +1,12 @@
 /**
- * A task of a stream processor, and what a member does with it, as one string, so that sets and maps of tasks are sets and
- * maps of strings, and the way between those and the lists of messages and records.
+ * Encodes a task and its role as a string for use in sets and maps, and converts to and from the task lists in messages
+ * and records.
  */
 import { assert } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';
 import type { OwnedPartitions } from '../../../coordinator/core/partition-key.js';
 
-/** What a member does with a task; see v1.StreamsTasks. */
+/** The role in which a member holds a task. See v1.StreamsTasks. */
 export type TaskRole = 'active' | 'standby' | 'warmup';
 export const TASK_ROLES: readonly TaskRole[] = ['active', 'standby', 'warmup'];
 
@@ -25,7 +25,7 @@ export interface TaskInRole extends Task {
 export const taskKey = (role: TaskRole, { subtopologyId, partition }: Task): TaskKey =>
   `${role}/${subtopologyId}/${partition}`;
 
-/** The same for all roles. */
+/** Identifies a task regardless of role. */
 export const taskId = ({ subtopologyId, partition }: Task): string => `${subtopologyId}/${partition}`;
 
 export function parseTaskKey(key: TaskKey): TaskInRole {
@@ -35,16 +35,16 @@ export function parseTaskKey(key: TaskKey): TaskInRole {
   return { role, subtopologyId: key.slice(first + 1, last), partition: Number(key.slice(last + 1)) };
 }
 
-/** Without a role. */
+/** Strips the role from a task key. */
 export const idOfKey = (key: TaskKey): string => key.slice(key.indexOf('/') + 1);
 
-/** By subtopology, then by number. */
+/** Orders by subtopology, then by partition number. */
 export function compareTasks(one: Task, other: Task): number {
   if (one.subtopologyId !== other.subtopologyId) return one.subtopologyId < other.subtopologyId ? -1 : 1;
   return one.partition - other.partition;
 }
 
-/** With the epochs at which the member was given its active tasks; 0 where there are none. */
+/** Returns task keys with the epochs at which the active tasks were assigned, or 0 if there is no epoch. */
 export function fromTasks(tasks: v1.StreamsTasks | undefined): OwnedPartitions {
   const keys = new Map<TaskKey, number>();
   for (const role of TASK_ROLES) {

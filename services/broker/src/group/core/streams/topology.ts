@@ -1,25 +1,25 @@
 /**
- * What a topology needs and has: how many partitions its repartition topics and changelogs must have, which topics are
- * missing, and the tasks that there are. Pure: a topology and the cluster's topics, to the work that can be given out.
+ * Resolves a topology against the cluster's topics. This pure function determines the partition counts of repartition
+ * and changelog topics, the missing topics, and the tasks to assign.
  *
- * Topics of the application are counted as Kafka Streams counts them where its members assign, so that an application keeps
- * its topics when it comes to a streams group:
- *   1. a repartition topic has the partitions that it asks for; else as many as the largest topic that its writer reads
- *   2. topics that are joined must have one number of partitions; repartition topics among them follow the others
- *   3. a changelog has a partition for each task of its subtopology
+ * Internal topics are sized as Kafka Streams sizes them under the classic protocol, so that an application keeps its
+ * topics when it migrates to a streams group:
+ *   1. a repartition topic has the requested partition count, or else that of the largest topic that its writer reads
+ *   2. joined topics must have the same partition count; repartition topics among them adapt to the others
+ *   3. a changelog has one partition for each task of its subtopology
  */
 import { v1 } from '@barnabas/protocol';
 import { hashOfText } from '../subscription.js';
 
-/** The cluster's topics; undefined where there is none of the name. */
+/** Looks up a topic in the cluster. Returns undefined if it does not exist. */
 export type FindTopic = (name: string) => { readonly id: string; readonly partitions: number } | undefined;
 
 export interface ConfiguredSubtopology {
   readonly id: string;
-  /** How many tasks. */
+  /** Number of tasks. */
   readonly tasks: number;
   readonly isStateful: boolean;
-  /** All topics that it reads, with their partitions. */
+  /** All topics that the subtopology reads, with their partition counts. */
   readonly topics: readonly { readonly name: string; readonly partitions: number }[];
 }
 
@@ -33,9 +33,9 @@ export interface ConfiguredTopology {
   readonly subtopologies: readonly ConfiguredSubtopology[];
   readonly problem: TopologyProblem | undefined;
   readonly topicsToCreate: readonly v1.StreamsInternalTopic[];
-  /** Partitions of repartition topics and changelogs, as far as they are known. */
+  /** Partition counts of repartition and changelog topics, as far as they are known. */
   readonly internalPartitions: ReadonlyMap<string, number>;
-  /** Of all that assignments depend on; never 0. */
+  /** Hash of everything on which assignments depend. Never 0. */
   readonly hash: number;
 }
 
@@ -63,7 +63,7 @@ class Work {
   constructor(
     private readonly topology: v1.StreamsTopology,
     private readonly findTopic: FindTopic,
-    /** Of the topics of the application. */
+    /** Partition counts of the application's internal topics. */
     private readonly decided: Map<string, number>,
   ) {
     const topics = topology.subtopologies.flatMap(({ repartitionSourceTopics }) => repartitionSourceTopics);
@@ -80,7 +80,7 @@ class Work {
     return { id, tasks, isStateful: stateChangelogTopics.length > 0, topics };
   }
 
-  /** A topic that was made again is another one. */
+  /** Ids are used so that a recreated topic counts as a change. */
   topicIds(): readonly string[] {
     const names = new Set(this.topology.subtopologies.flatMap(readBy));
     return [...names].sort().map((name) => this.findTopic(name)?.id ?? '');
@@ -106,7 +106,7 @@ class Work {
     };
   }
 
-  /** Counts those that leave it open. One may be written by a reader of another, so that it takes several rounds. */
+  /** Sizes repartition topics that have no explicit count. One may depend on another, so this takes several rounds. */
   #repartitions(): TopologyProblem | undefined {
     const open = new Set<string>();
     for (const { name, partitions } of this.#repartitioned.values()) {
@@ -170,7 +170,7 @@ const mismatch = (detail: string): TopologyProblem => {
   return { code: StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS, detail };
 };
 
-/** The changelog of a table may be the topic that the table is read from. */
+/** Excludes source topics, since a table's changelog may be the topic from which the table is read. */
 function ownChangelogs(subtopology: v1.Subtopology): readonly v1.StreamsInternalTopic[] {
   const read = readBy(subtopology);
   return subtopology.stateChangelogTopics.filter(({ name }) => !read.includes(name));
@@ -184,7 +184,7 @@ export function readBy({
   return [...new Set([...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)])];
 }
 
-/** In whatever order members list what they have. */
+/** Compares topologies, ignoring the order of their lists. */
 export const sameTopology = (one: v1.StreamsTopology, other: v1.StreamsTopology): boolean =>
   one === other || textOf(one) === textOf(other);
 
