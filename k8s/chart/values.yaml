@@ -1,17 +1,17 @@
-# development: all roles in one pod. cluster: controllers, brokers and gateways apart.
+# "development" runs all roles in one pod. "cluster" runs controllers, brokers and gateways in separate pods.
 mode: cluster
 
 image:
   repository: barnabas
-  tag: ""            # default: the chart's appVersion
-  digest: ""         # sha256:…, in place of the tag: pods then never run another image
+  tag: ""            # Defaults to the chart's appVersion.
+  digest: ""         # Pins the image by digest (sha256:…) instead of by tag.
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-storageClassName: "" # of all volumes, unless a role has its own; empty: the default class of the cluster
-ipFamilyPolicy: ""   # of all Services, such as PreferDualStack; pods listen by IPv4 and IPv6
+storageClassName: "" # Storage class for all volumes, unless a role overrides it. Empty uses the cluster's default.
+ipFamilyPolicy: ""   # IP family policy for all Services, such as PreferDualStack. Pods listen on IPv4 and IPv6.
 
-# OpenShift chooses users and groups itself: there these three ids are left out. null leaves out any key elsewhere.
+# On OpenShift, which assigns users and groups itself, the three ids are omitted. Elsewhere, set a key to null to omit it.
 podSecurityContext:
   runAsUser: 1000
   runAsGroup: 1000
@@ -24,78 +24,79 @@ containerSecurityContext:
   capabilities: { drop: [ALL] }
   seccompProfile: { type: RuntimeDefault }
 
-# Any further field of all pods, such as runtimeClassName or dnsConfig, and of their containers, such as livenessProbe. Roles
-# have the same keys. Maps are merged with what the chart gives, lists take its place.
+# Additional fields for all pods (podSpec), such as runtimeClassName or dnsConfig, and for their containers (containerSpec),
+# such as livenessProbe. Each role has the same keys. Maps are merged with the chart's values; lists replace them.
 podSpec: {}
 containerSpec: {}
 
-# The cluster's id, 22 characters of base64url; made from namespace and release name when empty.
+# The cluster id: 22 characters of base64url. If empty, it is derived from the namespace and release name.
 clusterId: ""
 
 clusterDomain: cluster.local
 logLevel: info
 
-# Configuration keys for every role that knows them, Kafka's names (docs/configuration.md).
+# Configuration keys, by their Kafka names, applied to every role that supports them (docs/configuration.md).
 config: {}
 
-# TLS on every listener. Choose it before the cluster is founded: nodes with and without it do not find each other.
-# Between nodes a certificate of the same authority is enough: let the authority sign for nodes alone.
+# TLS on every listener. Decide before you bootstrap the cluster: nodes with and without TLS cannot communicate.
+# Nodes trust any certificate from the same CA as a peer, so use a CA that signs only node certificates.
 tls:
   enabled: false
-  # A Secret with tls.key, tls.crt and ca.crt. Its names are those that cert-manager.yaml asks for.
+  # A Secret with tls.key, tls.crt and ca.crt. The certificate must cover the names listed in cert-manager.yaml.
   secretName: ""
-  # Or cert-manager makes it.
+  # Alternatively, let cert-manager issue the certificate.
   certManager:
     enabled: false
-    issuerRef: {}      # { kind: Issuer, name: my-ca }
+    issuerRef: {}      # For example, { kind: Issuer, name: my-ca }
     duration: 2160h
     renewBefore: 720h
-    # Names and addresses by which clients outside Kubernetes connect. Host names in the external-dns annotation of
+    # Names and addresses that clients outside Kubernetes connect to. Host names in the external-dns annotation of
     # gateway.service and postgres.service are added automatically.
     dnsNames: []
     ipAddresses: []
-  # none, requested or required: certificates of clients. Nodes always show theirs.
+  # Client certificate authentication: none, requested or required. Nodes always present their certificates.
   clientAuth: none
-  # HTTP has TLS with http.ssl.enable: true in config: the console, metrics, and probes, which never need a certificate.
+  # For HTTPS on the console, metrics and probes, set http.ssl.enable: true in config. Probes never need a certificate.
 
-# Clients name themselves by password. Needs tls.enabled.
+# Password authentication for clients. Requires tls.enabled.
 auth:
   enabled: false
   mechanisms: PLAIN,SCRAM-SHA-512
-  # A Secret whose key "users" lists some: "admin:secret,alice:hush". Further ones: barnabas users. The chart's own jobs
-  # use the first. Pods read it as they start: after a change run helm upgrade, which restarts them in order, or with
-  # tools that render without asking Kubernetes (Argo CD) kubectl rollout restart.
+  # A Secret whose key "users" lists the initial users: "admin:secret,alice:hush". Add more with `barnabas users`. The
+  # chart's own jobs use the first user. Pods read the Secret at startup, so after a change run helm upgrade, which restarts
+  # them in order. With tools that render the chart offline, such as Argo CD, run kubectl rollout restart instead.
   secretName: ""
   superUsers: User:admin
-  # Access rules (barnabas acls) decide what they may do.
+  # Enforce ACLs (`barnabas acls`).
   authorizer: true
-  # Certificates log in as well as passwords. The operator issues them to users with authentication.type tls.
+  # Accept client certificates as well as passwords. The operator issues them to users with authentication.type tls.
   certificates:
     enabled: false
-    # The authority that signs them, and no nodes: a Secret with tls.crt, tls.key and ca.crt. Empty: the operator makes one.
+    # The CA for user certificates, which must not sign node certificates: a Secret with tls.crt, tls.key and ca.crt.
+    # If empty, the operator creates one.
     caSecret: ""
-    days: 365          # renewed once a third of this is left
+    days: 365          # Validity period. Certificates are renewed when a third of it remains.
 
-# Encrypts what controllers and brokers store (docs/security.md#encryption-at-rest).
+# Encryption at rest for controllers and brokers (docs/security.md#encryption-at-rest).
 encryption:
-  # A Secret whose key "keys" has NAME=KEY lines, the newest first. After a change: as for auth.secretName.
+  # A Secret whose key "keys" has NAME=KEY lines, newest first. After a change, restart pods as for auth.secretName.
   secretName: ""
 
-# Annotations without a name, such as eks.amazonaws.com/role-arn, imply create.
+# Setting annotations, such as eks.amazonaws.com/role-arn, without setting name implies create: true.
 serviceAccount:
   create: false
   name: ""
   annotations: {}
 
-# Who may connect. Pods of the release always may.
+# Restricts incoming connections. Pods of this release can always connect.
 networkPolicy:
   enabled: false
-  clients: []          # NetworkPolicyPeers that reach brokers and gateways; empty: everyone
-  monitoring: []       # and the ports for metrics and probes; empty: everyone
+  clients: []          # NetworkPolicyPeers that may reach brokers and gateways. Empty allows all.
+  monitoring: []       # NetworkPolicyPeers that may reach the metrics and probe ports. Empty allows all.
 
-# For the Prometheus Operator and Grafana's sidecar. Pods also have prometheus.io annotations.
+# Resources for the Prometheus Operator and Grafana's sidecar. Pods also have prometheus.io annotations.
 monitoring:
-  # podMonitor.tlsConfig: with http.ssl.enable, what its endpoint needs further, such as cert and keySecret.
+  # podMonitor.tlsConfig: additional TLS settings for the endpoint with http.ssl.enable, such as cert and keySecret.
   podMonitor: { enabled: false, interval: 15s, labels: {}, tlsConfig: {} }
   rules: { enabled: false, labels: {} }
   dashboards: { enabled: false, labels: { grafana_dashboard: "1" } }
@@ -106,19 +107,19 @@ development:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 2Gi }
 
-# What all roles have:
-#   nodeSelector, tolerations, affinity, priorityClassName   where pods run
-#   spread                                                   over machines and zones: ScheduleAnyway or DoNotSchedule
-#   podLabels, podAnnotations; annotations                   of the pods; of their Deployment or StatefulSet
-#   env, envFrom, volumes, volumeMounts, lifecycle           added to the container
-#   sidecars, initContainers                                 added to the pod
-#   podSpec, containerSpec                                   as above, for this role
-#   files                                                    texts by file name, put into /etc/barnabas
+# Every role accepts these keys:
+#   nodeSelector, tolerations, affinity, priorityClassName   pod scheduling;
+#   spread                                                   spreading over hosts and zones (ScheduleAnyway or DoNotSchedule);
+#   podLabels, podAnnotations; annotations                   metadata of the pods, and of their Deployment or StatefulSet;
+#   env, envFrom, volumes, volumeMounts, lifecycle           added to the container;
+#   sidecars, initContainers                                 added to the pod;
+#   podSpec, containerSpec                                   as above, for this role;
+#   files                                                    file contents by name, mounted in /etc/barnabas.
 controller:
-  replicas: 3        # an odd number: 1, 3 or 5
-  # How many found the cluster: the pods from 0 on that begin on an empty disk as its first voters. An upgrade of a
-  # cluster that runs leaves them out by itself. Tools that render without asking Kubernetes (Argo CD) cannot see that
-  # it runs: set 0 there once it does, and never raise it.
+  replicas: 3        # An odd number: 1, 3 or 5.
+  # The number of initial voters: the pods, counted from 0, that bootstrap the quorum if their disk is empty. Upgrading a
+  # running cluster disables bootstrapping automatically. Tools that render the chart offline, such as Argo CD, cannot
+  # detect a running cluster: with those, set this to 0 once the cluster is running, and never raise it again.
   founders: 3
   config: {}
   storage: 5Gi
@@ -133,13 +134,13 @@ controller:
 
 broker:
   replicas: 3
-  # Brokers in each pod, a process each: one uses about one CPU (docs/operations.md#run-multiple-brokers-per-machine). The
-  # resources below are for all of them. Before you lower it, decommission the last ones.
+  # Broker processes per pod. Each uses about one CPU (docs/operations.md#run-multiple-brokers-per-machine). The
+  # resources below are shared by all of them. Before you lower this, decommission the brokers that will be removed.
   perPod: 1
   config: {}
   files: {}
-  disks: 1           # volumes of each broker, among which its partitions are spread
-  storage: 50Gi      # of each volume
+  disks: 1           # Volumes per broker. Its partitions are spread across them.
+  storage: 50Gi      # Size of each volume.
   storageClassName: ""
   terminationGracePeriodSeconds: 120
   resources:
@@ -148,29 +149,29 @@ broker:
   nodeSelector: {}
   tolerations: []
   spread: { host: ScheduleAnyway, zone: ScheduleAnyway }
-  # The label of a machine that becomes broker.rack, such as topology.kubernetes.io/zone: replicas of a partition then
-  # stand in different zones. Needs the right to read nodes, which the chart asks for.
+  # The node label to use as broker.rack, such as topology.kubernetes.io/zone, so that a partition's replicas are placed
+  # in different zones. Requires permission to read nodes, which the chart requests.
   rackFromNodeLabel: ""
-  # Fewer replicas: an upgrade empties the brokers that go, and fails if it cannot. Tools that render without asking
-  # Kubernetes need the earlier number here, for that upgrade.
+  # When you lower replicas, the upgrade decommissions the removed brokers, and fails if it cannot. With tools that render
+  # the chart offline, set this to the previous replica count for that upgrade.
   shrinkFrom: 0
-  # When `barnabas rebalance` evens out what brokers carry, such as "0 3 * * *"; empty: never.
+  # Runs `barnabas rebalance` on a cron schedule, such as "0 3 * * *", to balance broker load. An empty schedule disables it.
   rebalance:
     schedule: ""
     arguments: ["--throttle=50000000"]
-  # A port for clients of Apache Kafka (docs/kafka-clients.md): they begin at RELEASE-broker:9092, and go to the broker that
-  # leads a partition. external: all of them use the addresses of broker.external, those in Kubernetes too.
+  # A listener for Apache Kafka clients (docs/kafka-clients.md), which bootstrap from RELEASE-broker:9092 and then connect to
+  # partition leaders. With external: true, all clients use the addresses of broker.external, even those inside Kubernetes.
   kafka:
     enabled: false
     external: false
-    firstNodePort: 31800 # with type NodePort
-  # Clients outside of Kubernetes reach each broker at an address of its own.
+    firstNodePort: 31800 # Used if broker.external.type is NodePort.
+  # Gives each broker its own address for clients outside Kubernetes.
   external:
     enabled: false
     type: LoadBalancer # LoadBalancer, NodePort or Ingress
-    # Brokers are RELEASE-broker-N.DOMAIN. With NodePort: the name of all machines; empty: each machine's address.
+    # Brokers are RELEASE-broker-N.DOMAIN. With NodePort, this is one name for all nodes; empty uses each node's address.
     domain: ""
-    port: 7702         # that clients use; 443 is usual with Ingress
+    port: 7702         # The port that clients connect to; usually 443 with Ingress.
     firstNodePort: 31700
     annotations: {}
     ingressClassName: ""
@@ -179,7 +180,7 @@ gateway:
   replicas: 2
   config: {}
   terminationGracePeriodSeconds: 30
-  # How long a gateway that is to stop serves on, no longer ready: until all load balancers leave it out.
+  # How long a terminating gateway keeps serving after it becomes unready, so that all load balancers can remove it.
   drainSeconds: 5
   resources:
     requests: { cpu: 500m, memory: 256Mi }
@@ -190,26 +191,26 @@ gateway:
   service:
     type: ClusterIP
     annotations: {}
-  # An Ingress for gRPC clients outside of Kubernetes (docs/proxies.md).
+  # An Ingress for gRPC clients outside Kubernetes (docs/proxies.md).
   ingress:
     enabled: false
     host: ""
-    tlsSecretName: ""    # the certificate for that host; empty: the controller's default certificate
-    controller: nginx    # nginx (ingress-nginx), traefik or other: selects the annotations that gRPC streams need
-    ingressClassName: "" # default: the controller's name
-    annotations: {}      # added to those of the chart, and override them
-  # Or a GRPCRoute of the Gateway API.
+    tlsSecretName: ""    # The certificate for the host. Empty uses the ingress controller's default certificate.
+    controller: nginx    # nginx (ingress-nginx), traefik or other. Selects the annotations that gRPC streams need.
+    ingressClassName: "" # Defaults to the ingress controller's name.
+    annotations: {}      # Merged with the chart's annotations, and take precedence.
+  # Alternatively, a Gateway API GRPCRoute.
   grpcRoute:
     enabled: false
-    parentRefs: []       # [{ name: public, namespace: gateways }]
+    parentRefs: []       # For example, [{ name: public, namespace: gateways }]
     hostnames: []
     annotations: {}
-  # KEDA has no passwords. Where auth.enabled asks for them, it comes by port 7601, with a certificate that this authority
-  # has signed: a Secret with ca.crt. Not the authority of tls, whose certificates make a node.
+  # KEDA does not support passwords. With auth.enabled, it connects to port 7601 with a certificate signed by this CA, a
+  # Secret with ca.crt. Do not use the CA from tls, because its certificates authenticate as nodes.
   keda: { caSecret: "" }
 
-# Gateways for clients of Apache Kafka that cannot reach brokers, at RELEASE-kafka:9092 (docs/kafka-clients.md); others are
-# better off with broker.kafka. Clients see each replica as a broker. TLS, certificates and passwords are those of tls and auth.
+# Gateways at RELEASE-kafka:9092 for Apache Kafka clients that cannot reach brokers (docs/kafka-clients.md). Otherwise, prefer
+# broker.kafka. Clients see each replica as a broker. The settings in tls and auth apply.
 kafka:
   enabled: false
   replicas: 2
@@ -222,28 +223,27 @@ kafka:
   nodeSelector: {}
   tolerations: []
   spread: { host: ScheduleAnyway, zone: ScheduleAnyway }
-  # A load balancer for each. All clients then use these addresses, those in Kubernetes too: the share of a new replica
-  # waits until its name resolves.
+  # One load balancer per gateway. All clients then use these addresses, even those inside Kubernetes, so a new replica's
+  # share of the traffic waits until its name resolves.
   external:
     enabled: false
-    domain: ""         # gateways are RELEASE-kafka-N.DOMAIN
+    domain: ""         # Gateways are RELEASE-kafka-N.DOMAIN.
     port: 9092
     annotations: {}
 
-# A port of the gateways for clients of PostgreSQL, at RELEASE-postgres:5432 (docs/sql.md). TLS, certificates and passwords
-# are those of tls and auth.
+# A gateway listener for PostgreSQL clients, at RELEASE-postgres:5432 (docs/sql.md). The settings in tls and auth apply.
 postgres:
   enabled: false
   service:
     type: ClusterIP
     annotations: {}
 
-# Workers of Connect at RELEASE-connect:8083 (docs/connect.md). With tls.enabled they answer by https; with auth.enabled to
-# the first user of auth.secretName alone, who is also the workers' own.
+# Connect workers, at RELEASE-connect:8083 (docs/connect.md). With tls.enabled they serve HTTPS. With auth.enabled they accept
+# only the first user of auth.secretName, and also authenticate to the cluster as that user.
 connect:
   enabled: false
   replicas: 2
-  config: {}           # a worker's keys: barnabas explain connect-worker
+  config: {}           # Worker configuration; see `barnabas explain connect-worker`.
   terminationGracePeriodSeconds: 30
   resources:
     requests: { cpu: 500m, memory: 512Mi }
@@ -252,24 +252,24 @@ connect:
   tolerations: []
   spread: { host: ScheduleAnyway, zone: ScheduleAnyway }
 
-# Keeps topics, schemas and users as custom resources of this namespace declare them (docs/declared-state.md).
+# Reconciles topics, schemas and users with the custom resources in this namespace (docs/declared-state.md).
 operator:
   enabled: false
-  # Whether the release brings their definitions: only one release in a Kubernetes cluster can. They outlive it.
+  # Install the CRDs. Only one release per Kubernetes cluster can do so. The CRDs are kept when it is uninstalled.
   customResources: true
-  replicas: 1          # one works, the others wait for it to fail
-  selector: ""         # labels of the resources, where a namespace has several clusters: cluster=shop
-  intervalSeconds: 60  # after which everything is compared again
-  clientBootstrap: ""  # host:port in the Secrets of users; empty: the gateways' service
-  connectUrl: ""       # of a Connect worker, for connectors; empty: those of this release
+  replicas: 1          # One replica is active; the others are standbys.
+  selector: ""         # Label selector for the resources, such as cluster=shop, if the namespace has several clusters.
+  intervalSeconds: 60  # Interval between full reconciliations.
+  clientBootstrap: ""  # The host:port written to users' Secrets. Empty uses the gateway Service.
+  connectUrl: ""       # URL of a Connect worker, for managing connectors. Empty uses this release's workers.
   resources:
     requests: { cpu: 100m, memory: 128Mi }
     limits: { memory: 512Mi }
   nodeSelector: {}
   tolerations: []
 
-# Pods that run for a short time: helm test, the jobs that rebalance or take brokers out, and the container that looks up a
-# broker's rack. Of the keys above they have those about where pods run, podLabels, podAnnotations, env, podSpec, containerSpec.
+# Short-lived workloads: helm test, the rebalance and decommission jobs, and the container that looks up a broker's rack.
+# They accept the scheduling keys above, and podLabels, podAnnotations, env, podSpec and containerSpec.
 jobs:
   resources:
     requests: { cpu: 100m, memory: 128Mi }
