@@ -1,7 +1,4 @@
-/**
- * A client of one cluster: what producers, consumers and admin share, which is connections and
- * metadata. Make one for an application and close it at the end.
- */
+/** The entry point of the library: owns the connections and metadata that producers, consumers and admin share. */
 import { noMetrics, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { systemClock, systemRandom, systemTimers } from '@barnabas/common/system';
@@ -32,8 +29,17 @@ import { Table } from './table/table.js';
 import type { TableOptions } from './table/table.js';
 import { Telemetry } from './telemetry.js';
 
+/**
+ * A client for one cluster. Its producers, consumers, queues, tables and admin clients share its connections and
+ * metadata. Create one per application, and close it on shutdown.
+ *
+ * @example
+ * const client = new BarnabasClient({ bootstrap: '127.0.0.1:7600' });
+ * await client.producer().send({ topic: 'orders', value: 'hello' });
+ * await client.close();
+ */
 export class BarnabasClient {
-  /** What a gateway or a tool builds on. */
+  /** Low-level access to the cluster, for gateways and tools. */
   readonly router: ClusterRouter;
   readonly #clientId: string;
   readonly #connector: Connector;
@@ -46,7 +52,7 @@ export class BarnabasClient {
   readonly #tables = new Set<Table>();
   readonly #queues = new Set<Queue>();
   readonly #telemetry: Telemetry | undefined;
-  /** The system's timers keep no process alive, and between two connections nothing else would. */
+  /** Keeps the process alive between connections, because the system timers do not. */
   readonly #hold: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
@@ -54,7 +60,7 @@ export class BarnabasClient {
     const { bootstrap, connector, clientId, interceptors, tls, security, environment, ...rest } =
       resolveClientOptions(given);
     const { enableMetricsPush = connector === undefined, ...options } = rest;
-    // A client with timers of its maker's is a part of something larger, which has its own logs.
+    // A client with injected timers is embedded in a larger program that does its own logging.
     const byDefault = environment?.timers === undefined ? consoleLogger() : silentLogger;
     const surroundings: Environment = { ...systemEnvironment(byDefault), ...environment };
     this.#clientId = clientId ?? '';
@@ -101,7 +107,7 @@ export class BarnabasClient {
     return consumer;
   }
 
-  /** A topic whose records workers share, each accepted or released on its own. */
+  /** Opens a queue: a topic whose records are shared among workers and acknowledged individually. */
   queue(name: string, options: QueueOptions = {}): Queue {
     this.#checkOpen();
     const queue: Queue = new Queue(this.router, name, options, () => this.#queues.delete(queue));
@@ -110,8 +116,8 @@ export class BarnabasClient {
   }
 
   /**
-   * A compacted topic as a table in memory, with everything that was acknowledged before the call, and kept current from
-   * then on.
+   * Loads a compacted topic into an in-memory table and keeps it up to date. Resolves once the table contains every
+   * record acknowledged before the call.
    */
   async table(name: string, options: TableOptions = {}): Promise<Table> {
     this.#checkOpen();
@@ -127,8 +133,8 @@ export class BarnabasClient {
   }
 
   /**
-   * The rows of a SELECT, or of other statements of SQL (docs/sql.md): objects with a member for each column. EMIT CHANGES
-   * goes on until the loop is left.
+   * Runs a SELECT or other SQL statements (docs/sql.md) and yields each row as an object with one property per column.
+   * A query with EMIT CHANGES runs until the caller exits the loop.
    */
   sql<Row = Record<string, unknown>>(text: string, options: SqlOptions = {}): AsyncGenerator<Row, void, undefined> {
     this.#checkOpen();
@@ -141,15 +147,15 @@ export class BarnabasClient {
   }
 
   /**
-   * The records of one key, oldest first, without reading their partition; needs key.index.enable on the topic. The
-   * offset of the last one is what a conditional append expects (`expectedLastOffset`), and -1 where there is none.
+   * Yields the records of one key, oldest first, without scanning the partition. Requires key.index.enable on the
+   * topic. Use the last record's offset, or -1 if there is none, as `expectedLastOffset` in a conditional append.
    */
   history(topic: string, key: RecordBytes, options?: HistoryOptions): AsyncGenerator<ConsumerRecord, void, undefined> {
     this.#checkOpen();
     return keyHistory(this.router, topic, key, options);
   }
 
-  /** Closes consumers, producers (after their records are acknowledged) and connections, all within `timeoutMs`. */
+  /** Closes consumers, producers (once their records are acknowledged) and connections, all within `timeoutMs`. */
   close(timeoutMs?: number): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
     return this.#closing;
@@ -158,7 +164,7 @@ export class BarnabasClient {
   async #close(timeoutMs: number | undefined): Promise<void> {
     this.#telemetry?.close();
     const leftMs = countdown(this.router.environment.clock, timeoutMs ?? Number.POSITIVE_INFINITY);
-    // What lingers goes out while consumers end; their handlers may still send, so producers are closed after them.
+    // Flush lingering records while the consumers shut down. Their handlers may still send, so producers close last.
     for (const producer of this.#producers) void producer.flush();
     await Promise.all([
       ...[...this.#consumers].map((consumer) => consumer.close(timeoutMs)),
@@ -180,7 +186,7 @@ export class BarnabasClient {
 }
 
 const HOLD_MS = 60_000;
-/** A frozen node is noticed after three of these. */
+/** An unresponsive node is detected after three intervals. */
 const HEARTBEAT_INTERVAL_MS = 5_000;
 
 function systemEnvironment(logger: Logger): Environment {

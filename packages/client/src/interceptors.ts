@@ -1,18 +1,18 @@
 /**
- * Where an application looks at or changes what passes: Kafka's producer and consumer interceptors.
- * Headers of calls (credentials, trace ids) are the rpc package's ClientInterceptor.
+ * Producer and consumer interceptors, as in Kafka: hooks that inspect or modify records. To add headers to calls
+ * (credentials, trace ids), use the rpc package's ClientInterceptor instead.
  *
- * Interceptors run in the order given. One that throws is logged and passed over; it never fails a
- * record.
+ * Interceptors run in the order given. If one throws, the error is logged and the interceptor is skipped; it never
+ * fails a record.
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { OffsetAndMetadata } from './group/group-types.js';
 import type { ConsumerRecord, ProducerRecord, RecordMetadata } from './records.js';
 
 export interface ProducerInterceptor {
-  /** Before the record is partitioned; returns it, or another in its place. */
+  /** Called before the record is partitioned. Returns the record or a replacement. */
   onSend?(record: ProducerRecord): ProducerRecord;
-  /** When the record's outcome is known: metadata or error, and the record as it was sent. */
+  /** Called when the record succeeds or fails, with its metadata or error and the record as it was sent. */
   onAcknowledgement?(
     metadata: RecordMetadata | undefined,
     error: BarnabasError | undefined,
@@ -21,8 +21,8 @@ export interface ProducerInterceptor {
 }
 
 export interface ConsumerInterceptor {
-  /** Before records reach the application; returns them, or others in their place. All are of one partition. */
+  /** Called with records of one partition before the application receives them. Returns the records or replacements. */
   onConsume?(records: readonly ConsumerRecord[]): readonly ConsumerRecord[];
-  /** When offsets are committed, by the consumer itself or by the application; of those that were refused nothing. */
+  /** Called when offsets are committed, automatically or by the application. Rejected offsets are not included. */
   onCommit?(offsets: readonly OffsetAndMetadata[]): void;
 }

@@ -1,13 +1,13 @@
 /**
- * A logger for people without one: warnings and errors as lines that say what to do. What a client tells of by default,
- * since a program that waits in silence looks as if it hung.
+ * A minimal logger that writes warnings and errors as lines with a suggested action. Clients use it by default, because
+ * a program that waits silently appears to hang.
  */
 import type { Logger } from '@barnabas/common';
 
-/** The same warning is not said again so soon: what does not pass may be tried many times a second. */
+/** Minimum interval between identical warnings: a failing operation may be retried many times per second. */
 const AGAIN_AFTER_MS = 30_000;
 
-/** `now` counts milliseconds. */
+/** Creates a logger that passes each warning or error to `write` as one line. `now` returns milliseconds. */
 export function lineLogger(write: (line: string) => void, now: () => number): Logger {
   const saidAt = new Map<string, number>();
   const say: Logger['warn'] = (message, { action, error }) => {
@@ -22,7 +22,7 @@ export function lineLogger(write: (line: string) => void, now: () => number): Lo
   return logger;
 }
 
-/** To standard error, by console.warn, which programs may replace. */
+/** Creates a logger that writes to standard error through console.warn, which applications may replace. */
 export const consoleLogger = (): Logger =>
   lineLogger(
     (line) => console.warn(`barnabas: ${line}`),

@@ -1,4 +1,4 @@
-/** A JSON logger for applications that have none. pino is loaded only when it is asked for. */
+/** A JSON logger for applications that have none. pino is loaded on first use. */
 import type { Logger } from '@barnabas/common';
 import type * as Pino from '@barnabas/common/pino-logger';
 

@@ -1,19 +1,16 @@
-/**
- * Records as an application gives and gets them, and the names of partitions.
- * The bytes they travel in are @barnabas/protocol's business.
- */
+/** Record and partition types as applications see them. The wire format is defined in @barnabas/protocol. */
 
 /** One partition of a topic. */
 export interface TopicPartition {
   readonly topic: string;
-  /** From 0. */
+  /** The partition number, starting at 0. */
   readonly partition: number;
 }
 
-/** Text is written as UTF-8. */
+/** A key, value or header value. Strings are encoded as UTF-8. */
 export type RecordBytes = string | Uint8Array;
 
-/** Headers as an object, or, where names repeat or order matters, as a list. */
+/** Record headers as an object, or as an array if names repeat or order matters. */
 export type ProducerHeaders =
   | Readonly<Record<string, RecordBytes | null>>
   | readonly { readonly key: string; readonly value: RecordBytes | null }[];
@@ -21,47 +18,52 @@ export type ProducerHeaders =
 /** A record to send. */
 export interface ProducerRecord {
   readonly topic: string;
-  /** Where it must go; otherwise the partitioner decides. */
+  /** The target partition. If omitted, the partitioner chooses one. */
   readonly partition?: number;
   /** Records with the same key go to the same partition. */
   readonly key?: RecordBytes | null;
-  /** null is a tombstone in a compacted topic. */
+  /** A null value is a tombstone in a compacted topic. */
   readonly value: RecordBytes | null;
   readonly headers?: ProducerHeaders;
-  /** Milliseconds since the Unix epoch; default now. */
+  /** Milliseconds since the Unix epoch. Defaults to the current time. */
   readonly timestamp?: number;
 }
 
 /**
- * What must be true in the partition when its leader appends; all that is given. Otherwise APPEND_CONFLICT, and nothing
- * is written: `conflictOf` tells the actual offset.
+ * Conditions that must all hold when the leader appends. Otherwise the append fails with APPEND_CONFLICT and nothing is
+ * written; `conflictOf` returns the actual offset.
  */
 export interface AppendCondition {
-  /** Offset of the last record with the key of the first record sent; -1: there is none. Needs key.index.enable. */
+  /**
+   * The expected offset of the latest record with the same key as the first record sent, or -1 if there must be none.
+   * Requires key.index.enable.
+   */
   readonly expectedLastOffset?: number;
-  /** The partition's log end offset: the offset that the record gets. */
+  /** The expected log end offset of the partition, which is the offset that the record will get. */
   readonly expectedEndOffset?: number;
-  /** The same as expectedLastOffset for any keys of the partition. */
+  /** Like expectedLastOffset, for any keys in the partition. */
   readonly expectedKeys?: readonly { readonly key: RecordBytes; readonly lastOffset: number }[];
 }
 
-/** Where a record has got to. */
+/** The location of a record that was written. */
 export interface RecordMetadata {
   readonly topic: string;
   readonly partition: number;
-  /** -1 with acks 0, and for a batch that the leader had already but no longer remembers the place of. */
+  /**
+   * The record's offset. It is -1 with acks 0, and for a duplicate batch whose offset the leader no longer remembers.
+   */
   readonly offset: number;
-  /** Milliseconds since the Unix epoch: the broker's where the topic has LogAppendTime, else the record's own. */
+  /** Milliseconds since the Unix epoch: the broker's time if the topic uses LogAppendTime, otherwise the record's. */
   readonly timestamp: number;
 }
 
-/** A header as read. The value is a view: copy it to keep it longer than the batch. */
+/** A header of a consumed record. The value is a view into the batch: copy it if it must outlive the batch. */
 export interface ConsumerHeader {
   readonly key: string;
   readonly value: Uint8Array | null;
 }
 
-/** A record as read. Key and value are views of its batch: copy them to keep them without the batch. */
+/** A consumed record. The key and value are views into its batch: copy them to avoid retaining the whole batch. */
 export interface ConsumerRecord {
   readonly topic: string;
   readonly partition: number;
@@ -73,15 +75,18 @@ export interface ConsumerRecord {
   readonly headers: readonly ConsumerHeader[];
 }
 
-/** Where to begin reading: an end, an offset, or the first record at or after a time (milliseconds since 1970). */
+/**
+ * Where to start reading: either end of the log, an offset, or the first record at or after a timestamp (milliseconds
+ * since the Unix epoch).
+ */
 export type Position = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestamp: number };
 
-/** A partition to read and where to begin; without a position, auto.offset.reset decides. */
+/** A partition to read and where to start. Without a position, auto.offset.reset applies. */
 export interface Assignment extends TopicPartition {
   readonly position?: Position;
 }
 
-/** An offset found by time. */
+/** The result of an offset lookup by timestamp. */
 export interface OffsetAndTimestamp {
   readonly offset: number;
   readonly timestamp: number;
@@ -89,7 +94,7 @@ export interface OffsetAndTimestamp {
   readonly leaderEpoch: number;
 }
 
-/** `topic-partition`, as Kafka writes it: for messages and as a key. */
+/** Formats a partition as `topic-partition`, as Kafka does. Used in messages and as a map key. */
 export function partitionName(topic: string, partition: number): string {
   return `${topic}-${partition}`;
 }

@@ -1,4 +1,4 @@
-/** Statements of SQL at a gateway: their rows as they come. */
+/** Runs SQL statements on a gateway and streams their rows. */
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { BarnabasError, parseJson, v1 } from '@barnabas/protocol';
@@ -7,22 +7,22 @@ import type { ClusterRouter } from './cluster/cluster-router.js';
 
 export interface SqlColumn {
   readonly name: string;
-  /** BIGINT or ARRAY<VARCHAR>, for example. */
+  /** The SQL type, such as BIGINT or ARRAY<VARCHAR>. */
   readonly type: string;
 }
 
 export interface SqlOptions {
-  /** EMIT CHANGES begins with what is there already. Default: with new records. */
+  /** Start an EMIT CHANGES query with the existing records. By default it sees only new records. */
   readonly fromBeginning?: boolean;
-  /** Called before the first row of each statement that has rows. */
+  /** Called before the first row of each statement that returns rows. */
   readonly onColumns?: (columns: readonly SqlColumn[]) => void;
-  /** Called with what a statement has done, and with what there is to know of a result. */
+  /** Called with a statement's status message, and with notices about a result. */
   readonly onMessage?: (text: string) => void;
-  /** Called with the key of a row that has left the result. Default: nothing. */
+  /** Called with the key of a row that was removed from the result. By default removals are ignored. */
   readonly onDeleted?: (key: Record<string, unknown>) => void;
 }
 
-/** Messages that wait before the gateway is held back. */
+/** The number of buffered messages above which backpressure is applied to the gateway. */
 const ENOUGH = 20;
 
 export async function* runSql(
@@ -31,9 +31,9 @@ export async function* runSql(
   { fromBeginning = false, onColumns, onMessage, onDeleted }: SqlOptions,
 ): AsyncGenerator<Record<string, unknown>, void, undefined> {
   const request = v1.ExecuteRequest.create({ sql, fromBeginning });
-  /** Brokers, and gateways that run no SQL: each is asked once. */
+  /** Nodes that do not serve SQL (brokers and some gateways). Each is tried once. */
   const refused = new Set<Channel>();
-  // A node that does not answer gives way to another one, until the first message is there.
+  // Until the first message arrives, fail over to another node if one does not respond.
   const answers = await router.callAnyNode(async (channel) => {
     const opened = new Answers(channel, request);
     try {
@@ -92,7 +92,7 @@ class Answers {
     });
   }
 
-  /** Rejects where the gateway refuses the statement, or is not there. */
+  /** Rejects if the gateway rejects the statement or is unavailable. */
   async first(): Promise<void> {
     while (this.#waiting.length === 0 && !this.#isOver) {
       await (this.#news = deferred()).promise;

@@ -1,6 +1,7 @@
 /**
- * Pushes this client's metrics to the node that it talks to, if an operator wants them (KIP-714). The cluster says which
- * and how often; where it wants none, and on servers that do not know the call, nothing more is said than that question.
+ * Pushes this client's metrics to the node it is connected to, if an operator has subscribed to them (KIP-714). The
+ * cluster specifies the metrics and the interval. If it requests none, or the server does not support the call, the
+ * client sends nothing but the subscription query.
  */
 import { randomUUID } from 'node:crypto';
 import type { Timer } from '@barnabas/common';
@@ -15,9 +16,9 @@ export interface TelemetryParts {
   readonly consumers: ReadonlySet<Pick<Consumer, 'metrics'>>;
 }
 
-/** Programs that are over by then never ask. */
+/** Delay before the first query, so that short-lived programs never send one. */
 const FIRST_MS = 10_000;
-/** After a push that failed. */
+/** Delay after a failed push. */
 const RETRY_MS = 60_000;
 const SOFTWARE = { clientSoftwareName: 'barnabas-typescript', clientSoftwareVersion: '0.1.0' };
 
@@ -31,7 +32,7 @@ export class Telemetry {
     this.#pushAfter(FIRST_MS);
   }
 
-  /** Lets the cluster forget what it was told last; waits for no answer. */
+  /** Tells the cluster to discard the last pushed metrics, without waiting for a response. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -45,7 +46,7 @@ export class Telemetry {
         ({ pushIntervalMs, requestedMetrics }) => {
           const isNew = this.#wanted.length === 0 && requestedMetrics.length > 0;
           this.#wanted = requestedMetrics;
-          // The first values right away: the question brought none.
+          // Push the first values immediately, because the subscription query carried none.
           this.#pushAfter(isNew ? 0 : pushIntervalMs);
         },
         (error: unknown) => {
@@ -67,7 +68,7 @@ export class Telemetry {
     const producers = [...this.parts.producers].map((producer) => producer.metrics());
     const consumers = [...this.parts.consumers].map((consumer) => consumer.metrics());
     const lags = consumers.flatMap(({ recordsLagMax }) => recordsLagMax ?? []);
-    // Named as Kafka's clients name theirs, without org.apache.kafka.
+    // The names match those of Kafka's clients, without the org.apache.kafka prefix.
     const all = {
       ...(producers.length > 0 && {
         'producer.record.send.total': sum(producers.map(({ recordSendTotal }) => recordSendTotal)),

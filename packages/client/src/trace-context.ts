@@ -10,7 +10,7 @@ import type { ConsumerRecord, ProducerRecord, RecordBytes } from './records.js';
 type Headers = ConsumerRecord['headers'];
 type HeaderList = readonly { readonly key: string; readonly value: RecordBytes | null }[];
 
-/** Where every copy of the API keeps what is registered. */
+/** The global symbol under which every copy of the API stores its registrations. */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 
 let loaded: typeof OpenTelemetry | null | undefined;
@@ -51,12 +51,13 @@ const HEADER_READER: OpenTelemetry.TextMapGetter<Headers> = {
 };
 
 /**
- * Runs `work` in the OpenTelemetry context that the record's producer had, so that its spans join that trace. The handlers
- * of `consumer.run({ eachRecord })` and `queue.process` already run in it. Without OpenTelemetry it just calls `work`.
+ * Runs `work` in the OpenTelemetry context of the record's producer, so that its spans join that trace. The handlers of
+ * `consumer.run({ eachRecord })` and `queue.process` already run in this context. Without OpenTelemetry, it simply
+ * calls `work`.
  */
 export function withTraceContext<T>(record: Pick<ConsumerRecord, 'headers'>, work: () => T): T {
   const api = openTelemetry();
   if (api === null) return work();
-  // From the root: a record without a context must not join the trace in which the consumer happened to be started.
+  // Extract from the root context: a record without a context must not join the trace in which the consumer started.
   return api.context.with(api.propagation.extract(api.ROOT_CONTEXT, record.headers, HEADER_READER), work);
 }

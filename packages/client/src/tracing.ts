@@ -1,13 +1,13 @@
 /**
- * Spans of a producer and a consumer, where the client has a tracer. A record carries its trace context in the header
- * `traceparent`: one that the application has set is the parent of the record's span.
+ * Producer and consumer spans, for clients that have a tracer. A record carries its trace context in the `traceparent`
+ * header. If the application set that header, it becomes the parent of the record's span.
  */
 import { TRACEPARENT } from '@barnabas/common';
 import type { Span, Tracer } from '@barnabas/common';
 import type { ConsumerInterceptor, ProducerInterceptor } from './interceptors.js';
 import type { ProducerHeaders, ProducerRecord } from './records.js';
 
-/** The trace context among a record's headers. */
+/** Returns the trace context in a record's headers. */
 export function traceparentIn(headers: ProducerHeaders | undefined): string | undefined {
   if (headers === undefined) return undefined;
   const value = Array.isArray(headers)
@@ -18,7 +18,7 @@ export function traceparentIn(headers: ProducerHeaders | undefined): string | un
   return value instanceof Uint8Array ? Buffer.from(value).toString('latin1') : undefined;
 }
 
-/** A span for each record, from `send` to its outcome. */
+/** Creates a span for each record, from `send` until it succeeds or fails. */
 export function traceSends(tracer: Tracer): ProducerInterceptor {
   const open = new Map<string, Span>();
   return {
@@ -38,7 +38,7 @@ export function traceSends(tracer: Tracer): ProducerInterceptor {
   };
 }
 
-/** A span for each record that is traced, when it reaches the application. */
+/** Creates a span for each traced record when it reaches the application. */
 export function traceReceipts(tracer: Tracer): ConsumerInterceptor {
   return {
     onConsume: (records) => {

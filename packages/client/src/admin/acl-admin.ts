@@ -1,4 +1,4 @@
-/** Access rules of the cluster (Kafka's ACLs). What a rule allows: docs/security.md. */
+/** ACL administration. See docs/security.md for what each ACL allows. */
 import { CLUSTER_NAME, ruleKey, ruleMatches, v1 } from '@barnabas/protocol';
 import type { AccessRule, AccessRuleFilter, Operation, PatternType, ResourceType } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -6,27 +6,28 @@ import { mapResults } from './partial-failure.js';
 
 export interface NewAcl {
   readonly resourceType: ResourceType;
-  /** Of type CLUSTER there is one resource, and its name may be left out. */
+  /** The resource name. It may be omitted for CLUSTER, which has only one resource. */
   readonly resourceName?: string;
-  /** PREFIXED: the name is the beginning of names. Default LITERAL, where `*` stands for all names. */
+  /** With PREFIXED, the name is a prefix. Defaults to LITERAL, where `*` matches all names. */
   readonly patternType?: PatternType;
   /** `User:name`, or `User:*` for everyone. */
   readonly principal: string;
   readonly operation: Operation;
   /** The client's address. Default `*`. */
   readonly host?: string;
-  /** Denials win. Default ALLOW. */
+  /** DENY takes precedence over ALLOW. Default ALLOW. */
   readonly permission?: 'ALLOW' | 'DENY';
 }
 
-/** What is left out matches every rule. */
+/** Selects ACLs. An omitted field matches every ACL. */
 export interface AclFilter extends Partial<Omit<NewAcl, 'patternType'>> {
-  /** MATCH: the rules that hold for a resource with the name, whatever pattern they have. */
+  /** MATCH selects all ACLs that apply to the named resource, whatever their pattern type. */
   readonly patternType?: PatternType | 'MATCH';
 }
 
 export type AclDescription = Required<NewAcl>;
 
+/** Administers ACLs. Obtain it from `Admin.acls`. */
 export class AclAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
@@ -36,7 +37,7 @@ export class AclAdmin {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Rules that match, all without a filter. */
+  /** Returns the ACLs that match the filter, or all ACLs if there is no filter. */
   async describe(filter: AclFilter = {}): Promise<readonly AclDescription[]> {
     const { rules } = await this.#router.callAnyNode(
       (node, call) => node.client(v1.AuthorizationServiceDefinition).describeAcls({}, call),
@@ -45,14 +46,14 @@ export class AclAdmin {
     return rules.filter((rule) => ruleMatches(filter satisfies AccessRuleFilter, rule)).map(describeRule);
   }
 
-  /** All rules or none. One that is there already with the other permission is replaced. */
+  /** Creates ACLs atomically. An existing ACL that differs only in its permission is replaced. */
   async create(rules: readonly NewAcl[]): Promise<void> {
     await this.#alter(
       rules.map((rule) => ({ key: keyOf(rule), type: v1.AlterConfigOpType.SET, value: rule.permission ?? 'ALLOW' })),
     );
   }
 
-  /** Resolves with the rules that matched one of the filters; they are gone. A filter without fields means all rules. */
+  /** Deletes the ACLs that match any of the filters, and resolves with them. An empty filter matches all ACLs. */
   async delete(filters: readonly AclFilter[]): Promise<readonly AclDescription[]> {
     const found = (await this.describe()).filter(({ permission, ...rule }) =>
       filters.some((filter) => ruleMatches(filter, { ...rule, allow: permission === 'ALLOW' })),

@@ -1,4 +1,4 @@
-/** What an administrator asks for and gets about topics, configurations and records, in words of the application. */
+/** Request and result types for administering topics, configurations and records. */
 import type { QuotaEntity } from '@barnabas/protocol';
 import type { TopicPartition } from '../records.js';
 
@@ -6,13 +6,15 @@ export type { QuotaEntity } from '@barnabas/protocol';
 
 export interface NewTopic {
   readonly name: string;
-  /** Default: num.partitions of the cluster. */
+  /** Defaults to the cluster's num.partitions. */
   readonly partitions?: number;
-  /** Default: default.replication.factor of the cluster. */
+  /** Defaults to the cluster's default.replication.factor. */
   readonly replicationFactor?: number;
-  /** Brokers of each partition's replicas, the preferred leader first; instead of the two above. */
+  /**
+   * The broker ids of each partition's replicas, preferred leader first. Replaces `partitions` and `replicationFactor`.
+   */
   readonly assignments?: readonly (readonly number[])[];
-  /** What differs from the cluster's defaults, under Kafka's keys. */
+  /** Overrides of the cluster's defaults, using Kafka's keys. */
   readonly configs?: Readonly<Record<string, string>>;
 }
 
@@ -31,49 +33,49 @@ export interface DeletedTopic {
 
 export interface NewPartitions {
   readonly name: string;
-  /** The partition count wanted, greater than today's. */
+  /** The new partition count, which must be greater than the current one. */
   readonly totalCount: number;
-  /** Brokers of each new partition's replicas. */
+  /** The broker ids of each new partition's replicas. */
   readonly assignments?: readonly (readonly number[])[];
 }
 
 export type ConfigResource =
   | { readonly type: 'topic'; readonly name: string }
-  /** A node id, or '' for the default of all brokers. */
+  /** A node id, or '' for the cluster-wide broker default. */
   | { readonly type: 'broker'; readonly name: string }
-  /** Its SCRAM credentials, which can be set and taken away, and not be read. */
+  /** A user's SCRAM credentials, which can be set and deleted but not read. */
   | { readonly type: 'user'; readonly name: string }
-  /** A consumer group, by its id. */
+  /** A consumer group, by id. */
   | { readonly type: 'group'; readonly name: string }
-  /** What is wanted of clients' metrics: a subscription. */
+  /** A client metrics subscription. */
   | { readonly type: 'client-metrics'; readonly name: string }
-  /** A link to another cluster: it exists while it has a configuration. */
+  /** A link to another cluster. It exists as long as it has a configuration. */
   | { readonly type: 'mirror'; readonly name: string }
-  /** A team with a part of the cluster: it exists while it has a configuration. Admin.describeTenants lists them. */
+  /** A tenant. It exists as long as it has a configuration. Admin.describeTenants lists tenants. */
   | { readonly type: 'tenant'; readonly name: string }
-  /** The access rules of the cluster; see AuthorizationService in proto/. */
+  /** The cluster's ACLs; see AuthorizationService in proto/. */
   | { readonly type: 'acl'; readonly name: '' }
-  /** Quotas of callers, by the path of their entity; Admin.alterClientQuotas makes it. */
+  /** Client quotas, named by the entity's path. Admin.alterClientQuotas builds the path. */
   | { readonly type: 'quota'; readonly name: string };
 
-/** A team with a part of the cluster, and what it uses of it. */
+/** A tenant (a team with its own share of the cluster) and its usage. */
 export interface TenantDescription {
   readonly name: string;
-  /** How the names of its topics, groups and transactional ids begin. */
+  /** The name prefix of the tenant's topics, groups and transactional ids. */
   readonly prefix: string;
   readonly users: readonly string[];
-  /** What is set, by key. */
+  /** The configured values, by key. */
   readonly configs: Readonly<Record<string, string>>;
   readonly topics: number;
-  /** Replicas not counted; so are the bytes. */
+  /** The partition count. Neither it nor `storedBytes` counts additional replicas. */
   readonly partitions: number;
   readonly storedBytes: number;
-  /** Bytes a second of the last half minute. */
+  /** Bytes per second over the last 30 seconds. */
   readonly writeRate: number;
   readonly readRate: number;
 }
 
-/** Where a value comes from, most specific first. */
+/** The source of a configuration value, most specific first. */
 export type ConfigSource =
   | 'DYNAMIC_TOPIC_CONFIG'
   | 'DYNAMIC_BROKER_CONFIG'
@@ -86,7 +88,7 @@ export type ConfigSource =
 
 export interface ConfigEntry {
   readonly key: string;
-  /** Empty for sensitive ones. */
+  /** Empty if the entry is sensitive. */
   readonly value: string;
   readonly source: ConfigSource;
   readonly readOnly: boolean;
@@ -101,9 +103,9 @@ export interface DescribedConfig {
 
 export interface AlterConfigOp {
   readonly key: string;
-  /** Default `set`. `append` and `subtract` are for lists. */
+  /** Defaults to `set`. `append` and `subtract` apply to lists. */
   readonly op?: 'set' | 'delete' | 'append' | 'subtract';
-  /** Left out with `delete`. */
+  /** Omitted for `delete`. */
   readonly value?: string;
 }
 
@@ -112,20 +114,23 @@ export interface AlterConfigs {
   readonly ops: readonly AlterConfigOp[];
 }
 
-/** The quotas of a user, a client id, both together, or an address. */
+/** The quotas of a user, a client id, a combination of both, or an IP address. */
 export interface ClientQuota {
   readonly entity: QuotaEntity;
-  /** By Kafka's names: producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate, connection_creation_rate. */
+  /**
+   * Values by Kafka's quota names: producer_byte_rate, consumer_byte_rate, request_percentage,
+   * controller_mutation_rate, connection_creation_rate.
+   */
   readonly quotas: Readonly<Record<string, number>>;
 }
 
 export interface ClientQuotaAlteration {
   readonly entity: QuotaEntity;
-  /** null takes a quota away. */
+  /** A null value removes the quota. */
   readonly quotas: Readonly<Record<string, number | null>>;
 }
 
-/** Which entities: those with this name, with the default (null), or with any (true). */
+/** Selects quota entities. Each field matches a name (string), the default entity (null), or any entity (true). */
 export interface ClientQuotaFilter {
   readonly user?: string | null | true;
   readonly clientId?: string | null | true;
@@ -133,29 +138,31 @@ export interface ClientQuotaFilter {
 }
 
 export interface DeleteRecords extends TopicPartition {
-  /** Everything below goes; -1 means everything there is. */
+  /** Records below this offset are deleted; -1 deletes all records. */
   readonly beforeOffset: number;
 }
 
 export interface DeletedRecords extends TopicPartition {
-  /** The first offset now. */
+  /** The new log start offset. */
   readonly logStartOffset: number;
-  /** Records of queues among the deleted ones whose time had not come: they are never delivered. Absent: none. */
+  /**
+   * The number of deleted queue records that were not yet due, and will never be delivered. Absent if there were none.
+   */
   readonly waitingRecords?: number;
 }
 
 export interface AdminCallOptions {
-  /** With its retries. ms, default default.api.timeout.ms. */
+  /** Timeout for the call in milliseconds, including retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
 }
 
-/** Of calls that a quota of partitions may refuse (controller_mutation_rate). */
+/** Options for calls that are subject to the partition mutation quota (controller_mutation_rate). */
 export interface QuotaOptions {
-  /** Ask again for what was refused when its time has come, until the call's own is over. Default true. */
+  /** Retry throttled items after the throttle time, until the call times out. Default true. */
   readonly retryOnQuotaViolation?: boolean;
 }
 
 export interface ValidateOptions extends AdminCallOptions {
-  /** Check everything, change nothing. */
+  /** Validate the request without changing anything. */
   readonly validateOnly?: boolean;
 }

@@ -1,11 +1,6 @@
 /**
- * Administration of topics, configurations, offsets, replicas, brokers, controllers and groups. Calls go to
- * any node, which passes changes on to the active controller; calls about partitions go to their leaders,
- * those about groups to their coordinators. What may pass is tried again
- * until the time is over.
- *
- * A call about several things rejects if one of them failed: with its error if there was only one, with
- * a PartialFailureError otherwise.
+ * The admin client. Calls go to any node, which forwards changes to the active controller. Partition calls go to the
+ * leaders, and group calls to the coordinators.
  */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
@@ -90,42 +85,54 @@ import type { QuotaRetryOptions } from './quota-retries.js';
 type AdminStub = ServiceClient<v1.AdminServiceDefinition>;
 type MetadataStub = ServiceClient<v1.MetadataServiceDefinition>;
 
+/**
+ * Administers topics, configurations, offsets, replicas, brokers, controllers and groups. Transient errors are retried
+ * until the call times out.
+ *
+ * A call rejects if any of its items fails: with that item's error if the call had only one item, and otherwise with a
+ * PartialFailureError.
+ *
+ * @example
+ * const admin = client.admin();
+ * await admin.createTopics([{ name: 'orders', partitions: 6, configs: { 'retention.ms': '86400000' } }]);
+ * for (const topic of await admin.listTopics()) console.log(topic.name, topic.partitions.length);
+ */
 export class Admin {
   readonly #router: ClusterRouter;
   readonly #groups: GroupAdmin;
 
-  /** Made by BarnabasClient.admin. */
+  /** Use BarnabasClient.admin to create an admin client. */
   constructor(router: ClusterRouter) {
     this.#router = router;
     this.#groups = new GroupAdmin(router);
   }
 
-  /** What is known of transactions, and how they are ended for their producers. */
+  /** Returns the API for inspecting and aborting transactions. */
   transactions(options: AdminCallOptions = {}): TransactionAdmin {
     return new TransactionAdmin(this.#router, this.#timeoutMs(options));
   }
 
-  /** Share groups, which are what queues are kept as. */
+  /** Returns the API for share groups, which implement queues. */
   shareGroups(options: AdminCallOptions = {}): ShareGroupAdmin {
     return new ShareGroupAdmin(this.#router, this.#timeoutMs(options));
   }
 
-  /** Access rules. */
+  /** Returns the API for ACLs. */
   acls(options: AdminCallOptions = {}): AclAdmin {
     return new AclAdmin(this.#router, this.#timeoutMs(options));
   }
 
-  /** Users that log in with passwords. */
+  /** Returns the API for users that authenticate with passwords. */
   users(options: AdminCallOptions = {}): UserAdmin {
     return new UserAdmin(this.#router, this.#timeoutMs(options));
   }
 
-  /** Schemas of records. */
+  /** Returns the API for the schema registry. */
   schemas(options: AdminCallOptions = {}): SchemaAdmin {
     return new SchemaAdmin(this.#router, this.#timeoutMs(options));
   }
 
-  /** Credentials that the caller gives to processes that work for it. */
+  /** Returns the API for delegation tokens: credentials for processes that act on the caller's behalf. */
   delegationTokens(options: AdminCallOptions = {}): DelegationTokenAdmin {
     return new DelegationTokenAdmin(this.#router, this.#timeoutMs(options));
   }
@@ -157,7 +164,7 @@ export class Admin {
     return mapResults(results, ({ name, topicId }) => ({ name, topicId }));
   }
 
-  /** Raises partition counts. Keys hash to other partitions afterwards; records stay where they are. */
+  /** Increases partition counts. Keys then hash to different partitions; existing records do not move. */
   async createPartitions(
     topics: readonly NewPartitions[],
     options: ValidateOptions & QuotaOptions = {},
@@ -176,7 +183,7 @@ export class Admin {
     mapResults(results, () => undefined);
   }
 
-  /** All topics there are, by name. */
+  /** Lists all topics, sorted by name. Internal topics are included only if `internal` is set. */
   async listTopics(
     options: AdminCallOptions & { readonly internal?: boolean } = {},
   ): Promise<readonly TopicDescription[]> {
@@ -186,9 +193,9 @@ export class Admin {
     return [...shown].sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
-  /** In the order of the names. Rejects with UNKNOWN_TOPIC_OR_PARTITION for one that does not exist. */
+  /** Describes topics, in request order. Rejects with UNKNOWN_TOPIC_OR_PARTITION if one does not exist. */
   async describeTopics(names: readonly string[], options: AdminCallOptions = {}): Promise<readonly TopicDescription[]> {
-    // No names at all would mean all topics on the wire.
+    // On the wire, an empty list means all topics.
     if (names.length === 0) return [];
     const { topics } = await this.#getMetadata(names, options);
     const byName = new Map(topics.map((topic) => [topic.name, topic]));
@@ -208,7 +215,7 @@ export class Admin {
     };
   }
 
-  /** All keys of each resource, or only those named. */
+  /** Returns each resource's configuration: all keys, or only those in `keys`. */
   async describeConfigs(
     resources: readonly ConfigResource[],
     options: AdminCallOptions & { readonly keys?: readonly string[] } = {},
@@ -221,7 +228,7 @@ export class Admin {
     }));
   }
 
-  /** Sets and removes single entries; the changes of one resource stand or fall together. */
+  /** Sets and removes individual entries. The changes to each resource are atomic. */
   async incrementalAlterConfigs(changes: readonly AlterConfigs[], options: ValidateOptions = {}): Promise<void> {
     const request = { resources: changes.map(toWireAlteration), validateOnly: options.validateOnly ?? false };
     const { results } = await this.#admin((stub, call) => stub.incrementalAlterConfigs(request, call), options);
@@ -229,8 +236,8 @@ export class Admin {
   }
 
   /**
-   * What callers may take of each node (KIP-546); without a filter, all quotas. `strict`: only entities that have no
-   * part beside those of the filter.
+   * Returns the per-node client quotas (KIP-546) that match the filter, or all quotas if there is none. With `strict`,
+   * matches only entities that have no components beyond those in the filter.
    */
   async describeClientQuotas(
     filter: ClientQuotaFilter = {},
@@ -241,7 +248,7 @@ export class Admin {
     return quotas.map(fromWireQuota);
   }
 
-  /** Tenants, all unless some are named. RESOURCE_NOT_FOUND for one that is not there. */
+  /** Describes the named tenants, or all tenants. Rejects with RESOURCE_NOT_FOUND if one does not exist. */
   async describeTenants(
     options: AdminCallOptions & { readonly names?: readonly string[] } = {},
   ): Promise<readonly TenantDescription[]> {
@@ -250,7 +257,7 @@ export class Admin {
     return tenants;
   }
 
-  /** The names of the subscriptions to clients' metrics (KIP-714), for `describeConfigs`. */
+  /** Lists the names of the client metrics subscriptions (KIP-714), for use with `describeConfigs`. */
   async listClientMetricsResources(options: AdminCallOptions = {}): Promise<readonly string[]> {
     const { names } = await this.#router.callAnyNode(
       (node, call) => node.client(v1.TelemetryServiceDefinition).listClientMetricsResources({}, call),
@@ -259,14 +266,17 @@ export class Admin {
     return names;
   }
 
-  /** Sets and removes quotas; those of one entity stand or fall together. */
+  /** Sets and removes quotas. The changes to each entity are atomic. */
   async alterClientQuotas(changes: readonly ClientQuotaAlteration[], options: ValidateOptions = {}): Promise<void> {
     const request = { resources: changes.map(toWireQuotas), validateOnly: options.validateOnly ?? false };
     const { results } = await this.#admin((stub, call) => stub.incrementalAlterConfigs(request, call), options);
     mapResults(results, () => undefined);
   }
 
-  /** Offsets at the ends of partitions, by time or of the first record at or after one, in the order of the questions. */
+  /**
+   * Looks up offsets by log end, by timestamp, or as the first record at or after an offset. Results are in request
+   * order.
+   */
   listOffsets(
     questions: readonly OffsetQuestion[],
     options: AdminCallOptions & { readonly isolationLevel?: 'read_uncommitted' | 'read_committed' } = {},
@@ -279,14 +289,14 @@ export class Admin {
   }
 
   /**
-   * The batches of a partition as one broker has them, led or followed there, up to the high watermark that it knows.
-   * Needs READ of the topic, and a network in which the broker itself can be reached.
+   * Reads a partition's batches from one broker, leader or follower, up to the high watermark known to that broker.
+   * Requires READ on the topic and direct network access to the broker.
    */
   readReplica(position: ReplicaPosition, options: ReplicaReadOptions = {}): AsyncIterable<ReplicaBatches> {
     return readReplica(this.#router, position, options);
   }
 
-  /** Raises log start offsets: the records before them are gone for good. */
+  /** Advances log start offsets, permanently deleting the records before them. */
   async deleteRecords(
     cuts: readonly DeleteRecords[],
     options: AdminCallOptions = {},
@@ -308,8 +318,8 @@ export class Admin {
   }
 
   /**
-   * Changes which brokers hold replicas, or cancels such a change (KIP-455). Resolves when the changes
-   * have begun; listPartitionReassignments says which are under way.
+   * Starts or cancels replica reassignments (KIP-455). Resolves when they have started; use listPartitionReassignments
+   * to see which are still in progress.
    */
   async alterPartitionReassignments(
     partitions: readonly PartitionReassignment[],
@@ -328,7 +338,7 @@ export class Admin {
     mapResults(results, () => undefined);
   }
 
-  /** The reassignments under way, by topic and partition; of some topics, or of all. */
+  /** Lists the reassignments in progress for the given topics, or all topics, sorted by topic and partition. */
   async listPartitionReassignments(
     options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
   ): Promise<readonly OngoingReassignment[]> {
@@ -338,8 +348,8 @@ export class Admin {
   }
 
   /**
-   * Elects leaders (KIP-460) of some partitions, or of all where that changes anything. That no election
-   * was needed is no failure.
+   * Elects leaders (KIP-460) for the given partitions, or for all partitions that need an election. It is not an error
+   * if no election was needed.
    */
   async electLeaders(
     type: ElectionType,
@@ -352,8 +362,8 @@ export class Admin {
   }
 
   /**
-   * How far the replicas of some partitions are, or of all, as their leaders know it. Does not reject
-   * where leaders cannot be asked: each partition says so of itself.
+   * Returns replica progress, as seen by the leaders, for the given partitions or all partitions. An unreachable leader
+   * does not fail the call; it is reported in the partition's `error`.
    */
   async describeReplicas(
     options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
@@ -364,8 +374,8 @@ export class Admin {
   }
 
   /**
-   * The log directories of some brokers, or of all, with the logs of some topics, or all. Does not reject where a broker
-   * cannot be asked: it says so of itself.
+   * Describes log directories and their logs, optionally limited to some brokers and topics. An unreachable broker does
+   * not fail the call; it is reported in the broker's `error`.
    */
   async describeLogDirs(
     options: AdminCallOptions & {
@@ -381,7 +391,7 @@ export class Admin {
     return brokers.map(fromWireLogDirs);
   }
 
-  /** Moves logs between directories of their brokers, in the background; describeLogDirs tells where they are. */
+  /** Moves logs between a broker's log directories in the background. Use describeLogDirs to follow the progress. */
   async alterReplicaLogDirs(replicas: readonly ReplicaLogDir[], options: AdminCallOptions = {}): Promise<void> {
     const request = { replicas: [...replicas] };
     const { results } = await this.#admin((stub, call) => stub.alterReplicaLogDirs(request, call), options);
@@ -389,8 +399,8 @@ export class Admin {
   }
 
   /**
-   * Moves all replicas away from a broker and keeps new ones off it; with `cancel` takes that back. Ask
-   * again to see what is left; when nothing is, stop the broker and unregister it.
+   * Moves all replicas off a broker and stops assigning new ones to it; `cancel` ends the decommissioning. Call it
+   * again to see what remains. When nothing does, stop the broker and unregister it.
    */
   async decommissionBroker(
     brokerId: number,
@@ -400,30 +410,32 @@ export class Admin {
     return fromWireDecommission(await this.#admin((stub, call) => stub.decommissionBroker(request, call), options));
   }
 
-  /** Forgets a broker that does not run and holds no replicas. */
+  /** Unregisters a broker that is stopped and holds no replicas. */
   async unregisterBroker(brokerId: number, options: AdminCallOptions = {}): Promise<void> {
     const request = { brokerId, timeoutMs: this.#timeoutMs(options) };
     await this.#admin((stub, call) => stub.unregisterBroker(request, call), options);
   }
 
-  /** The Raft quorum of the controllers, as its leader knows it. */
+  /** Describes the controllers' Raft quorum, as seen by its leader. */
   async describeQuorum(options: AdminCallOptions = {}): Promise<QuorumDescription> {
     return fromWireQuorum(await this.#admin((stub, call) => stub.describeQuorum({}, call), options));
   }
 
-  /** Makes a voter of a controller that runs as an observer (KIP-853). Resolves when it votes. */
+  /** Promotes a controller from observer to voter (KIP-853). Resolves when it is a voter. */
   async addVoter(voter: NewVoter, options: AdminCallOptions = {}): Promise<void> {
     const request = toWireVoter(voter, this.#timeoutMs(options));
     await this.#admin((stub, call) => stub.addVoter(request, call), options);
   }
 
-  /** Takes a voter's vote away (KIP-853). */
+  /** Removes a voter from the quorum (KIP-853). */
   async removeVoter({ id, directoryId = '' }: VoterKey, options: AdminCallOptions = {}): Promise<void> {
     const request = { id, directoryId, timeoutMs: this.#timeoutMs(options) };
     await this.#admin((stub, call) => stub.removeVoter(request, call), options);
   }
 
-  /** Hands the lead of the quorum to a voter, or to the one that is furthest. Resolves with who leads then. */
+  /**
+   * Transfers quorum leadership to the given voter, or to the most up-to-date one. Resolves with the resulting leader.
+   */
   async transferQuorumLeadership(
     to: number | undefined,
     options: AdminCallOptions = {},
@@ -432,13 +444,13 @@ export class Admin {
     return this.#admin((stub, call) => stub.transferQuorumLeadership(request, call), options);
   }
 
-  /** Features of the cluster, their levels, and what the active controller supports (KIP-584). */
+  /** Returns the cluster's features, their levels, and the range that the active controller supports (KIP-584). */
   async describeFeatures(options: AdminCallOptions = {}): Promise<readonly Feature[]> {
     const { features } = await this.#admin((stub, call) => stub.describeFeatures({}, call), options);
     return features;
   }
 
-  /** Raises or lowers levels of features; all or none. */
+  /** Upgrades or downgrades feature levels atomically. */
   async updateFeatures(updates: readonly FeatureUpdate[], options: ValidateOptions = {}): Promise<void> {
     const request = {
       updates: updates.map(({ name, level, allowDowngrade = false }) => ({ name, level, allowDowngrade })),
@@ -448,7 +460,10 @@ export class Admin {
     await this.#admin((stub, call) => stub.updateFeatures(request, call), options);
   }
 
-  /** Links to other clusters and mirror topics: of some links, or all. describeReplicas tells how far mirrors are. */
+  /**
+   * Describes the given links to other clusters, or all links, and their mirror topics. Use describeReplicas for mirror
+   * lag.
+   */
   async describeMirrors(
     options: AdminCallOptions & { readonly links?: readonly string[] } = {},
   ): Promise<MirrorsDescription> {
@@ -456,7 +471,7 @@ export class Admin {
     return fromWireMirrors(await this.#admin((stub, call) => stub.describeMirrors(request, call), options));
   }
 
-  /** Promotes, pauses or resumes mirrors of a link, all if none are named; resolves with their names. */
+  /** Promotes, pauses or resumes the named mirror topics of a link, or all of them. Resolves with their names. */
   async alterMirrors(
     link: string,
     action: MirrorAction,
@@ -468,26 +483,29 @@ export class Admin {
     return mapResults(results, ({ topic }) => topic);
   }
 
-  /** The groups that there are, in order of ids; only those in some states, if they are named. */
+  /** Lists groups sorted by id, optionally only those in the given states. */
   listGroups(
     options: AdminCallOptions & { readonly states?: readonly GroupState[] } = {},
   ): Promise<readonly GroupListing[]> {
     return this.#groups.list(options);
   }
 
-  /** Members of groups and what they own, in the order of the ids. GROUP_ID_NOT_FOUND for one that is not there. */
+  /**
+   * Describes groups, with members and assignments, in request order. Rejects with GROUP_ID_NOT_FOUND if one does not
+   * exist.
+   */
   describeGroups(groupIds: readonly string[], options: AdminCallOptions = {}): Promise<readonly GroupDescription[]> {
     return this.#groups.describe(groupIds, options);
   }
 
-  /** Forgets groups and what they have committed. NON_EMPTY_GROUP for one that has members. */
+  /** Deletes groups and their committed offsets. Rejects with NON_EMPTY_GROUP if a group has members. */
   deleteGroups(groupIds: readonly string[], options: AdminCallOptions = {}): Promise<void> {
     return this.#groups.delete(groupIds, options);
   }
 
   /**
-   * Takes members out of a group, all unless some are named; resolves with their ids. Those that run join again. For static
-   * members that are gone for good, and for processes that hang.
+   * Removes the named members from a group, or all members, and resolves with their ids. Members that are still running
+   * rejoin. Use it for static members that will not return, and for hung processes.
    */
   removeGroupMembers(
     groupId: string,
@@ -497,7 +515,7 @@ export class Admin {
     return this.#groups.removeMembers(groupId, members, options);
   }
 
-  /** How far a group has read: everything that it has committed, or some partitions (offset -1: nothing committed). */
+  /** Returns a group's committed offsets: all of them, or those of the given partitions (-1 if there is no commit). */
   listGroupOffsets(
     groupId: string,
     options: AdminCallOptions & { readonly partitions?: readonly PartitionToFetch[] } = {},
@@ -506,8 +524,8 @@ export class Admin {
   }
 
   /**
-   * Sets committed offsets, up or down; makes the group where there is none. NON_EMPTY_GROUP while it has
-   * members, and nothing is changed then.
+   * Moves committed offsets forward or backward, creating the group if necessary. If the group has members, rejects
+   * with NON_EMPTY_GROUP and changes nothing.
    */
   alterGroupOffsets(
     groupId: string,
@@ -517,7 +535,7 @@ export class Admin {
     return this.#groups.alterOffsets(groupId, offsets, options);
   }
 
-  /** Forgets committed offsets. GROUP_SUBSCRIBED_TO_TOPIC where members may be reading. */
+  /** Deletes committed offsets. Rejects with GROUP_SUBSCRIBED_TO_TOPIC if members may be reading the topic. */
   deleteGroupOffsets(
     groupId: string,
     partitions: readonly PartitionToFetch[],
@@ -527,8 +545,8 @@ export class Admin {
   }
 
   /**
-   * describeGroups, with committed offsets, ends of logs, and lag in records and in time. A partition whose leader
-   * does not answer within 5 s says so in its `error`.
+   * Like describeGroups, but adds committed offsets, log end offsets, and consumer lag in records and time. If a
+   * partition's leader does not respond within 5 s, the partition's `error` reports it.
    */
   groupLag(groupIds: readonly string[], options: AdminCallOptions = {}): Promise<readonly GroupLag[]> {
     return this.#groups.lag(groupIds, options);
@@ -577,7 +595,7 @@ function toWireAssignment(replicas: readonly number[]): v1.ReplicaAssignment {
   return { replicas: [...replicas] };
 }
 
-/** No replicas at all would mean a cancellation on the wire. */
+/** On the wire, an empty replica list means cancellation. */
 function toWireTarget(topic: string, partition: number, replicas: readonly number[] | null): number[] {
   if (replicas?.length !== 0) return [...(replicas ?? [])];
   const text = `a partition has at least one replica: name brokers for ${topic}-${partition}, or null to cancel`;

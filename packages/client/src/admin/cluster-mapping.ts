@@ -1,4 +1,4 @@
-/** Brokers, replicas and controllers between the application's words and the wire's. */
+/** Converts brokers, replicas and controllers between API types and wire messages. */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { addressOf, fromWireBroker } from '../cluster/wire-broker.js';
 import type {
@@ -29,7 +29,7 @@ export function toWireSelection(topics: readonly TopicSelection[]): v1.TopicPart
   return topics.map(({ topic, partitions = [] }) => ({ topic, partitions: [...partitions] }));
 }
 
-/** That no election was needed is no failure. */
+/** ELECTION_NOT_NEEDED is not treated as an error. */
 export function fromWireElection(result: v1.ElectLeadersResult): ElectedLeader | BarnabasError {
   const { topic, partition, leader } = result;
   if (result.error === undefined) return { topic, partition, leader, elected: true };

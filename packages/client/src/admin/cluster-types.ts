@@ -1,15 +1,15 @@
-/** What an administrator asks and is told about brokers, replicas and controllers. */
+/** Request and result types for administering brokers, replicas and controllers. */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { BrokerNode, PartitionMetadata, TopicMetadata } from '../cluster/cluster-view.js';
 import type { TopicPartition } from '../records.js';
 import type { MirrorProgress } from './mirror-admin.js';
 
 export interface BrokerDescription extends BrokerNode {
-  /** It is about to stop: it serves, and gets no new leaderships. */
+  /** The broker is shutting down. It still serves requests, but is not elected leader of more partitions. */
   readonly inControlledShutdown: boolean;
-  /** It is being emptied: it gets no new replicas. */
+  /** The broker is being decommissioned, and is assigned no new replicas. */
   readonly decommissioning: boolean;
-  /** The machine on which it runs; absent if it has not said. */
+  /** The machine that the broker runs on; absent if it has not reported one. */
   readonly machine?: string | undefined;
 }
 
@@ -18,20 +18,20 @@ export interface ClusterDescription {
   /** Node id of the active controller, or -1. */
   readonly controllerId: number;
   readonly brokers: readonly BrokerDescription[];
-  /** Those who vote. */
+  /** The voting controllers. */
   readonly controllers: readonly { readonly id: number; readonly address: string }[];
 }
 
 export interface PartitionDescription extends PartitionMetadata {
-  /** Out of the ISR, but known to hold everything committed (KIP-966). */
+  /** Replicas outside the ISR that are known to have all committed records (KIP-966). */
   readonly eligibleLeaderReplicas: readonly number[];
-  /** Replicas that a reassignment adds, and those that it removes at its end. */
+  /** Replicas that a reassignment is adding. `removingReplicas` are removed when it completes. */
   readonly addingReplicas: readonly number[];
   readonly removingReplicas: readonly number[];
   readonly partitionEpoch: number;
   /**
-   * Replicas in sync that have lost records which no other is known to have: the leader refuses everything until an
-   * unclean election accepts that. Absent from a node of an earlier version.
+   * In-sync replicas that have lost records which no other replica is known to have. The leader rejects all requests
+   * until an unclean election accepts the loss. Older nodes omit this field.
    */
   readonly lostReplicas?: readonly LostReplica[];
 }
@@ -39,52 +39,52 @@ export interface PartitionDescription extends PartitionMetadata {
 /** A replica that has lost records. */
 export interface LostReplica {
   readonly brokerId: number;
-  /** The first offset that is lost; -1 if it is not known. */
+  /** The first lost offset; -1 if unknown. */
   readonly fromOffset: number;
-  /** The next offset that is there; -1 if it is not known. */
+  /** The first intact offset after the lost range; -1 if unknown. */
   readonly toOffset: number;
 }
 
 export interface TopicDescription extends Omit<TopicMetadata, 'partitions'> {
-  /** Index is the partition number. */
+  /** Indexed by partition number. */
   readonly partitions: readonly PartitionDescription[];
 }
 
-/** Partitions of a topic; all of them unless some are named. */
+/** Selects the given partitions of a topic, or all of them. */
 export interface TopicSelection {
   readonly topic: string;
   readonly partitions?: readonly number[];
 }
 
 export interface PartitionReassignment extends TopicPartition {
-  /** Brokers, the preferred leader first; null cancels the reassignment under way. */
+  /** Broker ids, preferred leader first. Use null to cancel the reassignment in progress. */
   readonly replicas: readonly number[] | null;
 }
 
 export interface OngoingReassignment extends TopicPartition {
-  /** All that hold a replica now, those coming and those going included. */
+  /** All current replicas, including those being added and removed. */
   readonly replicas: readonly number[];
   readonly addingReplicas: readonly number[];
   readonly removingReplicas: readonly number[];
 }
 
-/** `preferred`: the first replica leads, if it is in sync. `unclean`: any replica may lead, and records may be lost. */
+/** `preferred` elects the first replica if it is in sync. `unclean` may elect any replica, which can lose records. */
 export type ElectionType = 'preferred' | 'unclean';
 
 export interface ElectedLeader extends TopicPartition {
-  /** Broker id of the leader now. */
+  /** Broker id of the current leader. */
   readonly leader: number;
-  /** False where no election was needed. */
+  /** False if no election was needed. */
   readonly elected: boolean;
 }
 
 export interface ReplicaDescription {
   readonly brokerId: number;
-  /** First offset that it does not have on disk; -1 if unknown. */
+  /** The first offset that the replica does not have on disk; -1 if unknown. */
   readonly logEndOffset: number;
-  /** Records that the leader has and it has not; -1 if unknown. */
+  /** The number of records by which the replica trails the leader; -1 if unknown. */
   readonly lag: number;
-  /** Milliseconds since it last had everything; 0 for the leader, -1 if never or unknown. */
+  /** Milliseconds since the replica was last caught up; 0 for the leader, -1 if never or unknown. */
   readonly caughtUpMs: number;
   readonly inSync: boolean;
 }
@@ -93,77 +93,77 @@ export interface PartitionReplicas extends TopicPartition {
   /** Broker id of the leader, or -1. */
   readonly leader: number;
   readonly leaderEpoch: number;
-  /** -1 where the leader could not be asked; so are the next two. */
+  /** This offset, `highWatermark` and `logEndOffset` are -1 if the leader could not be queried. */
   readonly logStartOffset: number;
   readonly highWatermark: number;
   readonly logEndOffset: number;
   readonly replicas: readonly ReplicaDescription[];
-  /** How it follows its source; absent where it is no mirror. */
+  /** Progress relative to the source partition; absent if this is not a mirror. */
   readonly mirror?: MirrorProgress | undefined;
-  /** Bytes in the leader's log; absent where they are unknown. */
+  /** The size of the leader's log; absent if unknown. */
   readonly sizeBytes?: number | undefined;
-  /** Why the partition takes no records although it can be read: its leader's disk is full. */
+  /** Set if the partition is readable but rejects writes, because its leader's disk is full. */
   readonly writeError?: BarnabasError | undefined;
-  /** Why the leader could not be asked; undefined if it was. */
+  /** The error if the leader could not be queried. */
   readonly error: BarnabasError | undefined;
 }
 
-/** A partition that nobody can write to, and why: it has no leader, or the disk of its leader has failed or is full. */
+/** A partition that accepts no writes, because it has no leader or its leader's disk has failed or is full. */
 export interface OfflinePartition extends TopicPartition {
   readonly reason: BarnabasError;
 }
 
 export interface Decommission {
-  /** Partitions that still have a replica on the broker. */
+  /** The number of partitions that still have a replica on the broker. */
   readonly remainingPartitions: number;
-  /** Partitions that cannot leave it, and why. */
+  /** Partitions that cannot be moved off the broker, with the reason. */
   readonly stuck: readonly (TopicPartition & { readonly error: BarnabasError })[];
 }
 
-/** A controller, as the leader of the quorum knows it. Offsets are those of its log, not metadata offsets. */
+/** A controller as seen by the quorum leader. Offsets are Raft log offsets, not metadata offsets. */
 export interface QuorumReplica {
   readonly id: number;
-  /** Names its metadata directory: with a new disk it is another voter. */
+  /** Identifies the controller's metadata directory. With a new disk, the controller is a different voter. */
   readonly directoryId: string;
-  /** Where the other controllers reach it. */
+  /** The address at which the other controllers reach it. */
   readonly address: string;
-  /** First offset that it does not have on disk; -1 if unknown. */
+  /** The first offset that the controller does not have on disk; -1 if unknown. */
   readonly logEndOffset: number;
-  /** Entries that the leader has and it has not; -1 if unknown. */
+  /** The number of entries by which the controller trails the leader; -1 if unknown. */
   readonly lag: number;
-  /** Milliseconds since the leader heard from it; 0 for the leader, -1 if never. */
+  /** Milliseconds since the leader last heard from the controller; 0 for the leader, -1 if never. */
   readonly lastContactMs: number;
 }
 
 export interface QuorumDescription {
   readonly clusterId: string;
   readonly leaderId: number;
-  /** Raft's term. */
+  /** The Raft term. */
   readonly leaderEpoch: number;
-  /** First offset that is not committed. */
+  /** The first uncommitted offset. */
   readonly highWatermark: number;
   /** Last offset in the leader's newest snapshot; 0 if there is none. */
   readonly snapshotOffset: number;
   readonly voters: readonly QuorumReplica[];
-  /** Those who follow without a vote. */
+  /** Non-voting followers. */
   readonly observers: readonly QuorumReplica[];
 }
 
 export interface VoterKey {
-  /** node.id */
+  /** The controller's node.id. */
   readonly id: number;
-  /** Default: whichever directory the controller of that id has. */
+  /** Defaults to the current directory of the controller with this id. */
   readonly directoryId?: string;
 }
 
 export interface NewVoter extends VoterKey {
-  /** `host:port` where the other controllers reach it. Default: where it says itself. */
+  /** The `host:port` at which the other controllers reach it. Defaults to the address that it advertises. */
   readonly address?: string;
 }
 
 export interface Feature {
   readonly name: string;
-  /** 0 means off. */
+  /** 0 means disabled. */
   readonly level: number;
   readonly minSupported: number;
   readonly maxSupported: number;
@@ -171,8 +171,8 @@ export interface Feature {
 
 export interface FeatureUpdate {
   readonly name: string;
-  /** 0 means off. */
+  /** 0 means disabled. */
   readonly level: number;
-  /** Default false: a lower level than now is refused. */
+  /** Allow a level below the current one. Default false. */
   readonly allowDowngrade?: boolean;
 }

@@ -1,4 +1,4 @@
-/** Configuration resources, entries and changes between the application's words and the wire's. */
+/** Converts configuration resources, entries and changes between API types and wire messages. */
 import { BarnabasError, quotaPath, v1 } from '@barnabas/protocol';
 import type {
   AlterConfigOp,
@@ -67,7 +67,7 @@ export function toWireAlteration({ resource, ops }: AlterConfigs): v1.AlterConfi
   };
 }
 
-/** Quotas are changed as other configurations are. Throws INVALID_REQUEST for an entity that can have none. */
+/** Quotas are altered like any other configuration. Throws INVALID_REQUEST for an entity that cannot have quotas. */
 export function toWireQuotas({ entity, quotas }: ClientQuotaAlteration): v1.AlterConfigsResource {
   const name = quotaPath(entity);
   if (name === undefined) {

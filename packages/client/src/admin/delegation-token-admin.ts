@@ -1,20 +1,20 @@
-/** Delegation tokens (KIP-48): credentials that a user gives to processes that work for it. */
+/** Delegation tokens (KIP-48): credentials for processes that act on a user's behalf. */
 import { v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 
 export interface NewDelegationToken {
-  /** `User:name`. Default: the caller. */
+  /** `User:name`. Defaults to the caller. */
   readonly owner?: string;
-  /** Who may renew and expire it beside its owner. */
+  /** Principals other than the owner that may renew and expire the token. */
   readonly renewers?: readonly string[];
-  /** How long it can be renewed. Default, and at most: the cluster's delegation.token.max.lifetime.ms. */
+  /** How long the token can be renewed. The default and maximum is the cluster's delegation.token.max.lifetime.ms. */
   readonly maxLifetimeMs?: number;
 }
 
-/** Times are epoch milliseconds. */
+/** A delegation token. Timestamps are milliseconds since the Unix epoch. */
 export interface DelegationTokenDescription {
-  /** `sasl.username` of a client that logs in with it. */
+  /** The `sasl.username` of a client that authenticates with the token. */
   readonly tokenId: string;
   readonly owner: string;
   readonly requester: string;
@@ -25,12 +25,13 @@ export interface DelegationTokenDescription {
 }
 
 export interface CreatedDelegationToken extends DelegationTokenDescription {
-  /** `sasl.password`. The cluster does not keep it. */
+  /** The `sasl.password` for the token. The cluster does not store it. */
   readonly hmac: string;
 }
 
 type Stub = ServiceClient<v1.DelegationTokenServiceDefinition>;
 
+/** Administers delegation tokens. Obtain it from `Admin.delegationTokens`. */
 export class DelegationTokenAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
@@ -50,13 +51,19 @@ export class DelegationTokenAdmin {
     return { ...v1.DelegationToken.create(token), hmac };
   }
 
-  /** Resolves with the time at which it ends now. `periodMs`: from now on; default: delegation.token.expiry.time.ms. */
+  /**
+   * Renews a token for `periodMs` from now (by default delegation.token.expiry.time.ms). Resolves with the new expiry
+   * time.
+   */
   async renew(tokenId: string, periodMs = 0): Promise<number> {
     const request = { tokenId, renewPeriodMs: periodMs };
     return (await this.#call((stub, call) => stub.renewDelegationToken(request, call))).expiryTimestampMs;
   }
 
-  /** `periodMs`: from now on; default: at once. `anyOwner`: also a token of others, for administrators. */
+  /**
+   * Expires a token after `periodMs`, or immediately by default. Administrators can set `anyOwner` to expire other
+   * users' tokens.
+   */
   async expire(
     tokenId: string,
     { periodMs = 0, anyOwner = false }: { readonly periodMs?: number; readonly anyOwner?: boolean } = {},
@@ -65,7 +72,7 @@ export class DelegationTokenAdmin {
     return (await this.#call((stub, call) => stub.expireDelegationToken(request, call))).expiryTimestampMs;
   }
 
-  /** The tokens that the caller owns or may renew; with `all`, everyone's. */
+  /** Lists the tokens that the caller owns or may renew, or with `all`, every token. */
   async describe({ all = false }: { readonly all?: boolean } = {}): Promise<readonly DelegationTokenDescription[]> {
     return (await this.#call((stub, call) => stub.describeDelegationTokens({ all }, call))).tokens;
   }

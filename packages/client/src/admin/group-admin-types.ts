@@ -1,8 +1,8 @@
-/** What an administrator asks and is told about groups. */
+/** Request and result types for administering groups. */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { GroupSubscription, GroupTopicPartition } from '../group/group-types.js';
 
-/** Kafka's names. `Unknown` is what this version has no name for. */
+/** Kafka's group states. `Unknown` is a state that this version does not recognize. */
 export type GroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead' | 'Unknown';
 
 export interface GroupListing {
@@ -12,69 +12,71 @@ export interface GroupListing {
   /** Broker id of the coordinator. */
   readonly coordinatorId: number;
   /**
-   * Where the members assign the work themselves, what they are: `consumer`, as those of Kafka Streams, or `connect`.
-   * Empty where the coordinator assigns, and where there are no members.
+   * For groups with client-side assignment, the protocol type: `consumer` (as in Kafka Streams) or `connect`. Empty if
+   * the coordinator assigns partitions or the group has no members.
    */
   readonly protocolType: string;
 }
 
 export interface GroupMemberDescription {
   readonly memberId: string;
-  /** Empty for members that are not static. */
+  /** Empty unless the member is static. */
   readonly instanceId: string;
   readonly rackId: string;
   readonly clientId: string;
-  /** Where it is. */
+  /** The member's host. */
   readonly clientHost: string;
   readonly subscription: GroupSubscription;
-  /** How far it has come. */
+  /** The member epoch. */
   readonly epoch: number;
-  /** What it owns, what it is giving up included. */
+  /** The partitions that the member owns, including those being revoked. */
   readonly assignment: readonly GroupTopicPartition[];
-  /** What it shall own. */
+  /** The member's target assignment. */
   readonly target: readonly GroupTopicPartition[];
 }
 
-/** A member by its id, or a static one by its group.instance.id. */
+/** Identifies a member by its id, or a static member by its group.instance.id. */
 export type GroupMemberName = { readonly memberId: string } | { readonly instanceId: string };
 
 export interface GroupDescription {
   readonly groupId: string;
   readonly state: GroupState;
-  /** Grows when the members or what they subscribe to change. */
+  /** The group epoch, which increases when the members or their subscriptions change. */
   readonly epoch: number;
-  /** The epoch that the target assignment was made for. */
+  /** The epoch for which the target assignment was computed. */
   readonly targetEpoch: number;
-  /** The assignor that made the target; where the members assign, what they have agreed on. */
+  /**
+   * The assignor that computed the target assignment. With client-side assignment, the one that the members agreed on.
+   */
   readonly assignor: string;
   /** As in GroupListing. */
   readonly protocolType: string;
   readonly coordinatorId: number;
-  /** In order of ids. */
+  /** Sorted by member id. */
   readonly members: readonly GroupMemberDescription[];
 }
 
-/** How far a group is in one partition: of each that it has committed, and of each that a member owns. */
+/** A group's progress in one partition. Reported for each partition that has a committed offset or an owner. */
 export interface PartitionLag extends GroupTopicPartition {
-  /** The next offset to read; undefined where nothing is committed. */
+  /** The next offset to read; undefined if nothing is committed. */
   readonly committedOffset: number | undefined;
   readonly metadata: string;
-  /** The high watermark; undefined where the leader could not be asked. */
+  /** The high watermark; undefined if the leader could not be queried. */
   readonly logEndOffset: number | undefined;
   /** Unconsumed records, without transaction markers and aborted records; undefined if either offset is unknown. */
   readonly lag: number | undefined;
   /**
-   * How long the first record that is not consumed has been waiting: now minus its timestamp, in
-   * milliseconds; 0 where there is none. Undefined where it is not known, or the record has no timestamp.
+   * The age of the first unconsumed record in milliseconds, by its timestamp; 0 if there is no such record. Undefined
+   * if it is unknown or the record has no timestamp.
    */
   readonly lagMs: number | undefined;
-  /** Who owns it. */
+  /** The member that owns the partition. */
   readonly member: GroupMemberDescription | undefined;
-  /** Why the leader could not be asked. */
+  /** The error if the leader could not be queried. */
   readonly error: BarnabasError | undefined;
 }
 
 export interface GroupLag extends GroupDescription {
-  /** In order of topics and partitions. */
+  /** Sorted by topic and partition. */
   readonly partitions: readonly PartitionLag[];
 }

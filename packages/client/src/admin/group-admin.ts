@@ -1,9 +1,9 @@
 /**
- * Administration of groups: lists and describes groups, reads their committed offsets and lag, and changes
- * those offsets without being a member. The group's coordinator answers every call, through a gateway or directly.
+ * Group administration: lists and describes groups, reads their committed offsets and lag, and alters those offsets
+ * without joining. The group's coordinator serves every call, through a gateway or directly.
  *
- * Offsets are changed only while a group has no members: members would read on from their own positions, and
- * commit over the offsets that were set.
+ * Offsets can be altered only while a group is empty. Members would continue from their own positions and overwrite the
+ * new offsets with their next commit.
  */
 import {
   BarnabasError,
@@ -51,7 +51,7 @@ export class GroupAdmin {
     const count = await offsetsPartitions(this.#router, leftMs());
     const places = Array.from({ length: count }, (_, partition) => ({ topic: CONSUMER_OFFSETS_TOPIC, partition }));
     const request = { states: toWireStates(options.states ?? []) };
-    // What a coordinator lists counts for the partitions that it was asked about: another lists the rest.
+    // Use a coordinator's list only for the partitions it was queried for. Other coordinators list the rest.
     const outcomes = await callLeaders<TopicPartition, PartitionGroups>(this.#router, {
       entries: places,
       timeoutMs: leftMs(),
@@ -83,7 +83,7 @@ export class GroupAdmin {
       const again = asked.map((groupId) => tried.has(groupId));
       for (const groupId of asked) tried.add(groupId);
       const { results } = await client.deleteGroups({ groupIds: asked }, call);
-      // An attempt whose answer was lost, or that a coordinator made which lost the lead, may have done it.
+      // An earlier attempt may have deleted the group, if its response was lost or its coordinator lost leadership.
       return results.map((result, index) =>
         again[index] === true && isGone(result) ? { ...result, error: undefined } : result,
       );
@@ -96,7 +96,7 @@ export class GroupAdmin {
     options: AdminCallOptions & { readonly partitions?: readonly PartitionToFetch[] },
   ): Promise<readonly FetchedOffset[]> {
     const { partitions = [] } = options;
-    // On the wire, no partitions at all would mean all of them.
+    // On the wire, an empty list means all partitions.
     if (options.partitions?.length === 0) return [];
     const request = v1.FetchOffsetsRequest.create({
       groupId,
@@ -113,7 +113,7 @@ export class GroupAdmin {
     try {
       throwFailures(await commits.commit(offsets, { timeoutMs }));
     } catch (error) {
-      // A commit without a member id is refused with this error while the group has members.
+      // A commit without a member id is rejected with this error while the group has members.
       if (error instanceof BarnabasError && error.errorName === 'UNKNOWN_MEMBER_ID') throw hasMembers(groupId);
       throw error;
     }
@@ -157,7 +157,7 @@ export class GroupAdmin {
         });
       } catch (thrown) {
         const error = toBarnabasError(thrown);
-        // It has left by itself, or an attempt whose answer was lost has removed it.
+        // The member has already left, or an attempt whose response was lost removed it.
         if (error.errorName !== 'UNKNOWN_MEMBER_ID') return error;
       }
       return memberId;
@@ -165,7 +165,7 @@ export class GroupAdmin {
     return allOf(await Promise.all(outcomes));
   }
 
-  /** The groups, with their offsets beside the ends of the logs. */
+  /** Describes the groups, with their committed offsets and the log end offsets. */
   async lag(groupIds: readonly string[], options: AdminCallOptions): Promise<readonly GroupLag[]> {
     const leftMs = this.#countdown(options);
     const [described, offsets] = await Promise.all([
@@ -222,12 +222,12 @@ function unknownMember(groupId: string, name: GroupMemberName): BarnabasError {
   return new BarnabasError('UNKNOWN_MEMBER_ID', `group ${groupId} has no member ${text}`, { groupId });
 }
 
-/** Leaves for a member, whichever of its streams is open. */
+/** A leave request on behalf of a member, valid whichever of its streams is open. */
 function leavingFor(groupId: string, memberId: string): v1.ConsumerGroupHeartbeatRequest {
   return v1.ConsumerGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: -1, incarnation: 2 ** 31 - 1 });
 }
 
-/** The same for an instance of a stream processor to which the coordinator assigns tasks. */
+/** The equivalent request for a streams instance whose tasks the coordinator assigns. */
 function taskWorkerLeaving(groupId: string, memberId: string): v1.StreamsGroupHeartbeatRequest {
   return v1.StreamsGroupHeartbeatRequest.create({ groupId, memberId, memberEpoch: -1 });
 }

@@ -1,8 +1,8 @@
 /**
- * Calls about many groups to their coordinators: split by coordinator, tried again where the failure
- * passes, each group with an outcome of its own. For calls that may be sent twice.
+ * Sends a call about many groups to their coordinators. It is split by coordinator and retried on transient errors, and
+ * each group gets its own result. Use it only for idempotent calls.
  *
- * Does not make __consumer_offsets: while there is none, there are no groups.
+ * It does not create __consumer_offsets: if that topic does not exist, there are no groups.
  */
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, errorFromProto, v1 } from '@barnabas/protocol';
 import type { CallOptions } from '@barnabas/rpc';
@@ -11,10 +11,10 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 import type { GroupClient } from '../group/group-calls.js';
 
-/** Groups asked for in one request. */
+/** Maximum number of groups per request. */
 const MAX_GROUPS = 500;
 
-/** Partitions of __consumer_offsets; 0 while it does not exist. */
+/** Returns the partition count of __consumer_offsets, or 0 if it does not exist. */
 export async function offsetsPartitions(router: ClusterRouter, timeoutMs: number): Promise<number> {
   const known = router.view.topic(CONSUMER_OFFSETS_TOPIC);
   if (known !== undefined) return known.partitions.length;
@@ -34,12 +34,12 @@ interface GroupResult {
   readonly error?: v1.Error | undefined;
 }
 
-/** What becomes of each group, in order. */
+/** Returns a result or an error for each group, in order. */
 export async function callCoordinators<Result extends GroupResult>(
   router: ClusterRouter,
   groupIds: readonly string[],
   timeoutMs: number,
-  /** Answers in the order of the groups. */
+  /** Must return results in the order of the groups. */
   send: (client: GroupClient, groupIds: string[], options: CallOptions) => Promise<readonly Result[]>,
 ): Promise<(Result | BarnabasError)[]> {
   const leftMs = countdown(router.environment.clock, timeoutMs);

@@ -1,4 +1,4 @@
-/** How far groups are behind: their committed offsets beside the ends of the logs, in records and in time. */
+/** Computes consumer lag, in records and in time, from committed offsets and log end offsets. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -13,13 +13,15 @@ export interface GroupOffsets {
   readonly offsets: readonly FetchedOffset[];
 }
 
-/** Questions in one request to a leader; it takes twice as many. */
+/** Maximum number of lookups per request to a leader, which accepts twice as many. */
 const MAX_QUESTIONS = 5_000;
 
-/** How long a leader is waited for: without it the rest is worth knowing, above all while something is down. */
+/** How long to wait for a leader. Partial results are still useful, especially during an outage. */
 const LEADERS_TIMEOUT_MS = 5_000;
 
-/** In the order of the groups. A partition whose leader cannot be asked has its error, and fails nothing. */
+/**
+ * Results are in the order of the groups. An unreachable leader sets the partition's error and does not fail the call.
+ */
 export async function lagOf(
   router: ClusterRouter,
   groups: readonly GroupOffsets[],
@@ -41,7 +43,7 @@ export async function lagOf(
 
 interface Row {
   readonly partition: GroupTopicPartition;
-  /** Undefined: nothing is committed. */
+  /** Undefined if nothing is committed. */
   readonly offset: FetchedOffset | undefined;
   readonly member: GroupMemberDescription | undefined;
 }
@@ -111,7 +113,7 @@ function toLag(
   };
 }
 
-/** Never below 0: the clock of the record's producer may be ahead of this one. */
+/** Never negative, although the producer's clock may be ahead of the local one. */
 function waitingMs({ offset, timestamp }: FoundOffset, now: number): number | undefined {
   if (offset < 0) return 0;
   return timestamp < 0 ? undefined : Math.max(0, now - timestamp);

@@ -1,4 +1,4 @@
-/** Groups between the application's words and the wire's. */
+/** Converts groups between API types and wire messages. */
 import { v1 } from '@barnabas/protocol';
 import type { GroupTopicPartition } from '../group/group-types.js';
 import type { GroupDescription, GroupListing, GroupMemberDescription, GroupState } from './group-admin-types.js';

@@ -1,4 +1,4 @@
-/** Log directories of brokers, in the application's words. */
+/** API types for brokers' log directories. */
 import { errorFromProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 
@@ -6,9 +6,9 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 export interface BrokerLogDirs {
   readonly brokerId: number;
   readonly logDirs: readonly LogDir[];
-  /** Why the broker has not answered; undefined if it has. */
+  /** The error if the broker did not respond. */
   readonly error: BarnabasError | undefined;
-  /** Only with the option `cleanupOnly`. */
+  /** Present only with the option `cleanupOnly`. */
   readonly cleanup?: { readonly stalled: readonly StalledCleanup[] } | undefined;
 }
 
@@ -24,27 +24,27 @@ export interface StalledCleanup {
 }
 
 export interface LogDir {
-  /** Path at the broker. */
+  /** The path on the broker. */
   readonly path: string;
-  /** Of the disk that it is on; undefined where that is unknown. */
+  /** The capacity of the directory's disk; undefined if unknown. */
   readonly totalBytes?: number | undefined;
-  /** What is free for the broker. */
+  /** The free space available to the broker. */
   readonly usableBytes?: number | undefined;
   readonly replicas: readonly LogDirReplica[];
-  /** It gets no new logs (cordoned.log.dirs). */
+  /** Whether the directory is excluded from receiving new logs (cordoned.log.dirs). */
   readonly isCordoned: boolean;
 }
 
 export interface LogDirReplica {
   readonly topic: string;
   readonly partition: number;
-  /** What it takes of the disk. */
+  /** The log's size on disk. */
   readonly sizeBytes: number;
-  /** It is being copied here, and in use in another directory. */
+  /** Whether the log is being copied here while the active copy is in another directory. */
   readonly isFuture: boolean;
 }
 
-/** Where a replica's log is to be. */
+/** The target log directory of a replica. */
 export interface ReplicaLogDir {
   readonly topic: string;
   readonly partition: number;

@@ -1,22 +1,28 @@
-/** Mirrors as administrators see them, and how the wire has them. */
+/** API types for mirrors, and their conversion from wire messages. */
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 
-/** `follow`: a topic takes the records of its promoted mirror in the other cluster, and loses what that never had. */
+/**
+ * An action on mirror topics. `follow` makes a topic replicate its promoted mirror in the other cluster, and truncates
+ * the records that the mirror never had.
+ */
 export type MirrorAction = 'promote' | 'pause' | 'resume' | 'follow';
 export type MirrorState = 'mirroring' | 'paused' | 'promoted' | 'unknown';
 
 export interface MirrorLinkDescription {
   readonly name: string;
-  /** As it was set. */
+  /** The link's configuration, as it was set. */
   readonly configs: Readonly<Record<string, string>>;
-  /** Broker that looks after it; -1 while none serves. */
+  /** The broker that coordinates the link; -1 if none is available. */
   readonly coordinatorId: number;
-  /** Empty until the other cluster has answered. */
+  /** Empty until the source cluster has responded. */
   readonly sourceClusterId: string;
-  /** What was wrong at the last look at the other cluster. */
+  /** Problems found by the last poll of the source cluster. */
   readonly problems: readonly string[];
-  /** Milliseconds since the look whose committed offsets are all copied; undefined: none yet, or the link copies none. */
+  /**
+   * Milliseconds since the last poll whose committed offsets have all been copied. Undefined if there is none yet, or
+   * if the link does not copy offsets.
+   */
   readonly commitsAgeMs: number | undefined;
 }
 
@@ -25,27 +31,27 @@ export interface MirrorTopicDescription {
   readonly topicId: string;
   readonly state: MirrorState;
   readonly link: string;
-  /** In the other cluster. */
+  /** The topic's name in the source cluster. */
   readonly sourceTopic: string;
-  /** Empty while it is not known. */
+  /** Empty while unknown. */
   readonly sourceTopicId: string;
-  /** Ids of the clusters through which its records come, the nearest last. */
+  /** The ids of the clusters that the records pass through, nearest last. */
   readonly clusters: readonly string[];
-  /** By partition number. */
+  /** Indexed by partition number. */
   readonly partitions: readonly MirrorPartitionDescription[];
 }
 
 export interface MirrorPartitionDescription {
-  /** The source's leader epochs, and where they begin. */
+  /** The source's leader epochs and their start offsets. */
   readonly sourceEpochs: readonly { readonly leaderEpoch: number; readonly startOffset: number }[];
-  /** The leader epoch that began with its promotion; -1: there was none. */
+  /** The leader epoch that began with the promotion; -1 if the partition was never promoted. */
   readonly promotedLeaderEpoch: number;
-  /** Records that went because the source had others, as offsets; undefined: none ever did. */
+  /** The offset range that was truncated because it diverged from the source; undefined if that never happened. */
   readonly cut:
     | {
         readonly fromOffset: number;
         readonly toOffset: number;
-        /** That began with the cut: tells two apart. */
+        /** The leader epoch that began with the truncation, which distinguishes one truncation from another. */
         readonly leaderEpoch: number;
       }
     | undefined;
@@ -56,12 +62,12 @@ export interface MirrorsDescription {
   readonly topics: readonly MirrorTopicDescription[];
 }
 
-/** How far a mirror partition is; numbers are -1 where nothing is known. */
+/** The progress of a mirror partition. Unknown values are -1. */
 export interface MirrorProgress {
   readonly sourceEndOffset: number;
-  /** Records. */
+  /** The lag in records. */
   readonly lag: number;
-  /** Milliseconds since it last had everything. */
+  /** Milliseconds since the mirror was last caught up. */
   readonly lagMs: number;
   readonly error: BarnabasError | undefined;
 }

@@ -1,16 +1,21 @@
-/** Partitions that nobody can write to. Functions, for the reason in share-group-state.ts. */
+/** Finds partitions that accept no writes. See share-group-state.ts for why these are functions and not methods. */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { AdminCallOptions } from './admin-types.js';
 import type { Admin } from './admin.js';
 import type { OfflinePartition, PartitionReplicas, TopicSelection } from './cluster-types.js';
 
-/** Undefined where the partition takes records, and where its leader is only changing or slow to answer. */
+/**
+ * Returns why a partition accepts no writes. Undefined if it is writable, or if its leader is merely changing or slow.
+ */
 export function offlineReason({ error, writeError }: PartitionReplicas): BarnabasError | undefined {
   const isOffline = error?.errorName === 'KAFKA_STORAGE_ERROR' || error?.errorName === 'LEADER_NOT_AVAILABLE';
   return isOffline ? error : writeError;
 }
 
-/** Whatever the reason; of some topics, or of all, internal ones too. */
+/**
+ * Lists the partitions that accept no writes for any reason, in the given topics or in all topics, including internal
+ * ones.
+ */
 export async function listOfflinePartitions(
   admin: Pick<Admin, 'describeReplicas'>,
   options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},

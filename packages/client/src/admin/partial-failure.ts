@@ -1,12 +1,12 @@
 /**
- * Results of calls about several items of which some failed. One error stands for the whole call, so that a
- * partial success is not mistaken for a full one; the error carries the result of each item.
+ * The error for a call about several items of which some failed. The whole call rejects, so that partial success is not
+ * mistaken for full success, and the error carries the result of each item.
  */
 import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 
 export class PartialFailureError<T> extends BarnabasError {
-  /** In the order of the request. */
+  /** The result or error for each item, in request order. */
   readonly results: readonly (T | BarnabasError)[];
 
   constructor(first: BarnabasError, results: readonly (T | BarnabasError)[]) {
@@ -16,10 +16,10 @@ export class PartialFailureError<T> extends BarnabasError {
   }
 }
 
-/** Different failures told apart in a message; what became of each is in `results`. */
+/** Maximum number of distinct errors in the message. `results` has all of them. */
 const MOST_TEXTS = 5;
 
-/** A thousand partitions of a broker that is down fail for one reason: it is said once. */
+/** Deduplicates errors: when a broker is down, a thousand partitions may fail for the same reason. */
 function textOf(failures: readonly BarnabasError[]): string {
   const times = new Map<string, number>();
   for (const { errorName, message } of failures) {
@@ -31,14 +31,14 @@ function textOf(failures: readonly BarnabasError[]): string {
   return texts.slice(0, MOST_TEXTS).join('; ') + (rest > 0 ? `; and ${rest} more` : '');
 }
 
-/** The results if all succeeded; throws the failure of a single one as it is. */
+/** Returns the results if all succeeded. If there is only one item, its error is thrown unwrapped. */
 export function allOf<T>(results: readonly (T | BarnabasError)[]): readonly T[] {
   const first = results.find((result) => result instanceof BarnabasError);
   if (first === undefined) return results as readonly T[];
   throw results.length === 1 ? first : new PartialFailureError(first, results);
 }
 
-/** Results as the wire has them, mapped, with errors in their places. */
+/** Maps wire results, and throws like `allOf` if any of them is an error. */
 export function mapResults<R extends { readonly error?: v1.Error | undefined }, T>(
   results: readonly R[],
   map: (result: R) => T,

@@ -1,6 +1,6 @@
 /**
- * Changes of topics that controller_mutation_rate refuses (KIP-599) are asked for again once the server's waiting time
- * is over, as by Kafka's admin client. Those of the same request that were done are not sent again.
+ * Retries topic changes that controller_mutation_rate rejected (KIP-599) after the server's throttle time, as Kafka's
+ * admin client does. Items of the same request that succeeded are not resent.
  */
 import { ERRORS } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -14,15 +14,15 @@ interface Answer<R> {
 
 export interface QuotaRetryOptions {
   readonly environment: Environment;
-  /** For all tries together. */
+  /** The total for all attempts. */
   readonly timeoutMs: number;
   readonly retryOnQuotaViolation?: boolean | undefined;
 }
 
-/** Where the server names no time. */
+/** The minimum wait, also used if the server gives no throttle time. */
 const MIN_WAIT_MS = 100;
 
-/** Results in the order of `wanted`. What is still refused when the time is over keeps its THROTTLING_QUOTA_EXCEEDED. */
+/** Results are in the order of `wanted`. Items still throttled at the timeout keep their THROTTLING_QUOTA_EXCEEDED. */
 export async function withQuotaRetries<W, R extends { readonly error?: v1.Error | undefined }>(
   wanted: readonly W[],
   send: (wanted: W[], timeoutMs: number) => Promise<Answer<R>>,

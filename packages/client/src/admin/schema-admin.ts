@@ -1,4 +1,4 @@
-/** Schemas of records, as the cluster's registry has them. What encodes records by them is @barnabas/schemas. */
+/** Schema registry administration. To serialize records with these schemas, use @barnabas/schemas. */
 import { v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -6,7 +6,7 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 export type SchemaType = 'AVRO' | 'JSON' | 'PROTOBUF';
 
 export interface SchemaReference {
-  /** How the schema calls it: a type's full name, a URI, the path of an import. */
+  /** The name by which the schema refers to it: a fully qualified type name, a URI or an import path. */
   readonly name: string;
   readonly subject: string;
   readonly version: number;
@@ -20,7 +20,7 @@ export interface NewSchema {
 }
 
 export interface RegisteredSchema {
-  /** What records carry. */
+  /** The schema id that records carry. */
   readonly id: number;
   readonly subject: string;
   readonly version: number;
@@ -33,7 +33,7 @@ export interface SchemaVersion {
   readonly id: number;
   readonly subject: string;
   readonly version: number;
-  /** Softly: records can still be read. */
+  /** Whether the version is soft-deleted. Its records can still be read. */
   readonly deleted: boolean;
 }
 
@@ -51,6 +51,7 @@ const NAMES: Readonly<Record<number, SchemaType>> = {
   [v1.SchemaType.PROTOBUF]: 'PROTOBUF',
 };
 
+/** Administers the schema registry. Obtain it from `Admin.schemas`. */
 export class SchemaAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
@@ -60,42 +61,50 @@ export class SchemaAdmin {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Gives the schema a version under the subject, unless it has one. Rejects with INCOMPATIBLE_SCHEMA or INVALID_SCHEMA. */
+  /**
+   * Registers the schema as a new version of the subject, unless it is already registered there. Rejects with
+   * INCOMPATIBLE_SCHEMA or INVALID_SCHEMA.
+   */
   async register(subject: string, schema: NewSchema): Promise<RegisteredSchema> {
     const request = v1.RegisterSchemaRequest.create({ subject, schema: messageOf(schema) });
     return registered(await this.#call((stub, call) => stub.registerSchema(request, call)));
   }
 
-  /** Rejects with RESOURCE_NOT_FOUND where the subject does not have this schema. */
+  /** Looks up a schema under a subject. Rejects with RESOURCE_NOT_FOUND if it is not registered there. */
   async lookup(subject: string, schema: NewSchema): Promise<RegisteredSchema> {
     const request = v1.LookupSchemaRequest.create({ subject, schema: messageOf(schema) });
     return registered(await this.#call((stub, call) => stub.lookupSchema(request, call)));
   }
 
-  /** By the id that records carry. */
+  /** Returns a schema by the id that records carry. */
   async byId(id: number): Promise<RegisteredSchema> {
     const { schema, versions } = await this.#call((stub, call) => stub.getSchema({ id, serialized: false }, call));
     return registered({ schema, version: versions[0] });
   }
 
-  /** Default: the latest version. */
+  /** Returns a version of a subject, by default the latest. */
   async version(subject: string, version = -1): Promise<RegisteredSchema> {
     const request = v1.GetSchemaVersionRequest.create({ subject, version, includeDeleted: version !== -1 });
     return registered(await this.#call((stub, call) => stub.getSchemaVersion(request, call)));
   }
 
-  /** In the order of subjects, then of versions. */
+  /** Lists schema versions, sorted by subject and version. */
   async list({ prefix = '', includeDeleted = false } = {}): Promise<readonly SchemaVersion[]> {
     return (await this.#call((stub, call) => stub.listSubjects({ prefix, includeDeleted }, call))).versions;
   }
 
-  /** Why the schema could not be registered, each with field and reason; empty: it could. */
+  /**
+   * Returns the problems that would prevent registering the schema, each with its field and reason. Empty if there are
+   * none.
+   */
   async check(subject: string, schema: NewSchema): Promise<readonly string[]> {
     const request = v1.CheckCompatibilityRequest.create({ subject, schema: messageOf(schema) });
     return (await this.#call((stub, call) => stub.checkCompatibility(request, call))).problems;
   }
 
-  /** The versions that were deleted. `permanent`: for good, what is deleted already. */
+  /**
+   * Deletes versions and resolves with their numbers. `permanent` hard-deletes versions that are already soft-deleted.
+   */
   async delete(
     subject: string,
     { version, permanent = false }: { readonly version?: number; readonly permanent?: boolean } = {},
@@ -103,13 +112,13 @@ export class SchemaAdmin {
     return (await this.#call((stub, call) => stub.deleteSchemas({ subject, version, permanent }, call))).versions;
   }
 
-  /** Of one subject, or of all without their own. */
+  /** Returns the settings of a subject, or the global settings if no subject is given. */
   async settings(subject = ''): Promise<SchemaSettings> {
     const { compatibility, mode } = await this.#call((stub, call) => stub.getSchemaConfig({ subject }, call));
     return { compatibility, mode };
   }
 
-  /** An empty text: as all subjects have it. */
+  /** Changes a subject's settings. An empty string reverts a setting to the global value. */
   async alterSettings(subject: string, settings: Partial<SchemaSettings>): Promise<void> {
     const request = v1.AlterSchemaConfigRequest.create({ subject, ...settings });
     await this.#call((stub, call) => stub.alterSchemaConfig(request, call));

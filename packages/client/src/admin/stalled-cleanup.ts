@@ -3,7 +3,10 @@ import type { AdminCallOptions } from './admin-types.js';
 import type { Admin } from './admin.js';
 import type { StalledCleanup } from './log-dirs.js';
 
-/** Asks some brokers, or all. Brokers that do not respond, or that run an older release, report nothing. */
+/**
+ * Lists stalled cleanups on the given brokers, or all. Brokers that do not respond, or that run an older release,
+ * report nothing.
+ */
 export async function listStalledCleanups(
   admin: Pick<Admin, 'describeLogDirs'>,
   options: AdminCallOptions & { readonly brokers?: readonly number[] } = {},

@@ -1,6 +1,6 @@
 /**
- * Recognizes the topics in which the schema registry, SQL, streams applications and Connect keep their own state. To the
- * cluster they are ordinary topics, but lists for people hide them like the cluster's internal ones.
+ * Recognizes the topics in which the schema registry, SQL, streams applications and Connect keep their own state. To
+ * the cluster they are ordinary topics, but user-facing lists hide them like internal topics.
  */
 import type { Admin } from './admin.js';
 
@@ -9,18 +9,20 @@ const STREAMS_SUFFIX = /-(?:changelog|repartition|KTABLE-FK-JOIN-SUBSCRIPTION-(?
 /** Names that the streams library generates, and the application ids of SQL queries. */
 const GENERATED = /-K(?:STREAM|TABLE)-|^sql-/;
 
-/** Whether the name alone shows that this is such a topic. */
+/** Whether the name alone identifies a support topic. */
 export function isSupportTopic(name: string): boolean {
   return FIXED_NAMES.has(name) || (STREAMS_SUFFIX.test(name) && GENERATED.test(name));
 }
 
-/** Those among the names. A topic such as `db-changelog` counts only if a group is named like its beginning. */
+/**
+ * Returns the support topics among the names. A topic such as `db-changelog` counts only if a group id is its prefix.
+ */
 export async function supportTopicsAmong(
   admin: Pick<Admin, 'listGroups'>,
   names: readonly string[],
 ): Promise<ReadonlySet<string>> {
   const doubtful = names.filter((name) => STREAMS_SUFFIX.test(name) && !isSupportTopic(name));
-  // If the groups cannot be listed, the doubtful topics stay visible.
+  // If the groups cannot be listed, the ambiguous topics stay visible.
   const groups = doubtful.length === 0 ? [] : await admin.listGroups({ timeoutMs: 2_000 }).catch(() => []);
   const isOwned = (name: string) => {
     const stem = name.replace(STREAMS_SUFFIX, '');
@@ -29,7 +31,7 @@ export async function supportTopicsAmong(
   return new Set([...names.filter(isSupportTopic), ...doubtful.filter(isOwned)]);
 }
 
-/** The topics that users made for their own records. */
+/** Lists the topics that users created for their own records. */
 export async function listUserTopics(
   admin: Pick<Admin, 'listGroups' | 'listTopics'>,
   options: { readonly timeoutMs?: number } = {},

@@ -1,4 +1,4 @@
-/** Users that log in with passwords (KIP-554). A password is hashed here and never sent. */
+/** Administration of SCRAM users (KIP-554). Passwords are hashed locally and never sent. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential } from '@barnabas/rpc';
 import type { ScramMechanism } from '@barnabas/rpc';
@@ -11,12 +11,13 @@ export interface UserDescription {
 }
 
 export interface PasswordOptions {
-  /** Default SCRAM-SHA-512. A user may have a password for each. */
+  /** Default SCRAM-SHA-512. A user may have one password per mechanism. */
   readonly mechanism?: ScramMechanism;
-  /** How often the password is hashed, 4,096 to 16,384. Default 4,096. */
+  /** The hash iteration count, from 4,096 to 16,384. Default 4,096. */
   readonly iterations?: number;
 }
 
+/** Administers SCRAM users. Obtain it from `Admin.users`. */
 export class UserAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
@@ -26,7 +27,7 @@ export class UserAdmin {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Users that have a password, by name; of some names, or all. */
+  /** Describes the named users, or all users that have a password, sorted by name. */
   async describe(names: readonly string[] = []): Promise<readonly UserDescription[]> {
     const { users } = await this.#router.callAnyNode(
       (node, call) => node.client(v1.AuthenticationServiceDefinition).describeUsers({ names: [...names] }, call),
@@ -35,7 +36,7 @@ export class UserAdmin {
     return users;
   }
 
-  /** Makes the user where there is none. */
+  /** Sets a password, creating the user if necessary. */
   async setPassword(name: string, password: string, options: PasswordOptions = {}): Promise<void> {
     const { mechanism = 'SCRAM-SHA-512', iterations } = options;
     const credential = await makeScramCredential(mechanism, password, iterations === undefined ? {} : { iterations });
@@ -44,7 +45,7 @@ export class UserAdmin {
     ]);
   }
 
-  /** Takes all passwords of a user away. RESOURCE_NOT_FOUND for one who has none. */
+  /** Deletes all of a user's passwords. Rejects with RESOURCE_NOT_FOUND if the user has none. */
   async delete(name: string): Promise<void> {
     const [user] = await this.describe([name]);
     if (user === undefined) throw new BarnabasError('RESOURCE_NOT_FOUND', `there is no user ${name} with a password`);

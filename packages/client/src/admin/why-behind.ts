@@ -1,29 +1,31 @@
 /**
- * Why a consumer group is behind, in words: what stands in the way first, then how fast it reads beside how fast its topics
- * are written. Pure. The console and `barnabas groups explain` say it.
+ * Explains a consumer group's lag in words: blockers first, then its read rate compared with the write rate of its
+ * topics. The functions are pure. The console and `barnabas groups explain` use them.
  */
 import type { GroupLag, GroupMemberDescription, PartitionLag } from './group-admin-types.js';
 
 export interface GroupPace {
-  /** Records that it has not consumed. */
+  /** The number of unconsumed records. */
   readonly lag: number;
-  /** Records a second over the last minutes; undefined: unknown. */
+  /** Records per second over the last few minutes; undefined if unknown. */
   readonly read: number | undefined;
   readonly written: number | undefined;
 }
 
 export interface GroupVerdict {
-  /** `bad`: somebody has to do something. */
+  /** `bad` means that action is required. */
   readonly kind: 'good' | 'info' | 'warn' | 'bad';
   readonly text: string;
 }
 
-/** A group that is behind by what is written in this time keeps up: nobody reads faster than records come. */
+/**
+ * A group is keeping up if its lag is at most this many seconds of writes: it cannot read faster than records arrive.
+ */
 const KEEPS_UP_S = 10;
-/** Names in a sentence. */
+/** Maximum number of names listed in a sentence. */
 const NAMED = 3;
 
-/** In a few words, for a line of a list. */
+/** Summarizes a group's progress in a few words, for a row in a list. */
 export function paceVerdict(state: string, members: number, { lag, read, written }: GroupPace): GroupVerdict {
   if (lag === 0) return { kind: 'good', text: 'up to date' };
   if (members === 0) return { kind: 'bad', text: 'no consumer is running' };
@@ -35,7 +37,7 @@ export function paceVerdict(state: string, members: number, { lag, read, written
   return { kind: 'warn', text: `reads ${rateText(read)}, ${rateText(written)} are written` };
 }
 
-/** The whole story, the most important first. */
+/** Returns the full explanation of a group's lag, most important finding first. */
 export function whyBehind(group: GroupLag, pace: GroupPace): readonly GroupVerdict[] {
   const { state, members, partitions } = group;
   const said = paceVerdict(state, members.length, pace);

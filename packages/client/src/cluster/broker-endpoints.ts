@@ -1,17 +1,17 @@
 /**
- * The address at which each broker is to be spoken to now: its advertised one, or, where that cannot
- * be reached, a bootstrap node that passes requests on (a gateway).
+ * Tracks the address to use for each broker: its advertised address or, if that is unreachable, a bootstrap node that
+ * forwards requests (a gateway).
  *
  *   unknown ──probe──▶ up ──failed──▶ unknown
- *      │ probe fails: wait, probe again; the second time in a row ▼
- *   detour: through the bootstrap for DETOUR_MS, then unknown
- *      │ the bootstrap node is behind: unknown
- *      │ the bootstrap node does not pass requests on (it is a broker) ▼
- *   barred: no detour for DETOUR_MS; unknown otherwise
+ *      │ probe fails: back off and probe again; on the second consecutive failure ▼
+ *   detour: through the bootstrap node for DETOUR_MS, then unknown
+ *      │ the bootstrap node has stale metadata: unknown
+ *      │ the bootstrap node does not forward requests (it is a broker) ▼
+ *   barred: like unknown, but no detour for DETOUR_MS
  *
- * A probe is one small call, so that a broker which accepts connections and never answers is found
- * in socket.connection.setup.timeout.ms and not in request.timeout.ms, and so that an address that
- * now belongs to another cluster is never written to.
+ * A probe is one small call. It detects a broker that accepts connections but never responds within
+ * socket.connection.setup.timeout.ms rather than request.timeout.ms. It also prevents writes to an address that now
+ * belongs to another cluster.
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
@@ -21,11 +21,11 @@ import type { ClusterView } from './cluster-view.js';
 import { Listeners } from './listeners.js';
 import type { NodePool } from './node-pool.js';
 
-/** Where requests for a broker's partitions go. */
+/** The destination of requests for a broker's partitions. */
 export interface Endpoint {
   readonly brokerId: number;
   readonly address: string;
-  /** False: the node there passes requests on to the broker. */
+  /** False if the node at this address forwards requests to the broker. */
   readonly isDirect: boolean;
 }
 
@@ -62,7 +62,7 @@ export class BrokerEndpoints {
     this.#parts = parts;
   }
 
-  /** Where to send what is for the broker; undefined while that is being found out. */
+  /** Returns the endpoint for a broker, or undefined while it is being determined. */
   endpoint(brokerId: number): Endpoint | undefined {
     const { pool, options, view } = this.#parts;
     if (options.route === 'bootstrap') return { brokerId, address: pool.bootstrapAddress, isDirect: false };
@@ -92,17 +92,17 @@ export class BrokerEndpoints {
     }
   }
 
-  /** A stream or call to the endpoint broke. */
+  /** Reports that a stream or call to the endpoint failed. */
   failed({ brokerId, address, isDirect }: Endpoint): void {
     this.#parts.pool.failed(address);
     const known = this.#known.get(brokerId);
     if (!isDirect || known === undefined || known.address !== address || known.state.kind !== 'up') return;
-    // Probes first go without a pause: most streams that break do so because their leader restarts,
-    // and a probe of it fails within a round trip.
+    // Probe without backoff at first: most streams break because their leader restarts, and then the probe fails within
+    // one round trip.
     known.state = { kind: 'unknown' };
   }
 
-  /** The endpoint is a detour, and the node there turns out not to pass requests on. */
+  /** Reports that the node used as a detour does not forward requests. */
   doesNotPassOn({ brokerId, isDirect }: Endpoint): void {
     const known = this.#known.get(brokerId);
     if (isDirect || known === undefined || known.state.kind !== 'detour') return;
@@ -110,13 +110,13 @@ export class BrokerEndpoints {
     known.state = { kind: 'unknown' };
   }
 
-  /** The endpoint is a detour, and the node there knows less than this client: perhaps the broker itself can be reached. */
+  /** Reports that the node used as a detour has older metadata than this client, so the direct route is tried again. */
   isBehind({ brokerId, isDirect }: Endpoint): void {
     const known = this.#known.get(brokerId);
     if (!isDirect && known?.state.kind === 'detour') known.state = { kind: 'unknown' };
   }
 
-  /** Calls back when an endpoint may have become known or another. */
+  /** Calls the listener when an endpoint may have become known or changed. */
   onChange(listener: () => void): () => void {
     return this.#changed.add(listener);
   }
@@ -167,7 +167,7 @@ export class BrokerEndpoints {
     });
   }
 
-  /** Through a bootstrap node, if there is one that may pass requests on. */
+  /** Routes through a bootstrap node, if there is one that might forward requests. */
   #takeDetour(known: Known, error: BarnabasError): boolean {
     const { environment, pool } = this.#parts;
     const via = pool.bootstrapOtherThan(known.address);

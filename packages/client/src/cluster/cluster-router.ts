@@ -1,9 +1,9 @@
 /**
- * Ways into a cluster: finds the node that serves a partition now, and calls that node or any other.
- * Producers, fetchers, admin and a gateway share this one object.
+ * Routes requests: finds the node that currently serves a partition, and calls that node or any other. Producers,
+ * fetchers, admin and a gateway share one router.
  *
- * Owns no streams: those are LeaderProduceStream and LeaderFetchStream. Does not decide what to
- * retry: its callers do, and report here what they learned.
+ * It owns no streams (see LeaderProduceStream and LeaderFetchStream) and does not decide what to retry. Its callers do,
+ * and report what they learn to it.
  */
 import { currentLeaderOf } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -23,14 +23,14 @@ export interface ClusterRouterParts {
   readonly options: ConnectionOptions;
 }
 
-/** Where a partition's requests go, and which leader that is for. */
+/** The destination of a partition's requests, and the leader that it represents. */
 export interface LeaderEndpoint extends Endpoint {
   readonly leaderEpoch: number;
 }
 
 /**
- * A leader in one epoch, by the way it is reached. A caller that backs off after a failure of one leader need not
- * wait for another. The address is left out: of several gateways that are all down, each would be another leader.
+ * Identifies a leader by broker, epoch and route, so that a caller backing off from one leader need not wait before
+ * trying another. The address is excluded, or each of several failed gateways would count as a different leader.
  */
 export function leaderName({ brokerId, leaderEpoch, isDirect }: LeaderEndpoint): string {
   return `${brokerId}/${leaderEpoch}/${isDirect ? 'direct' : 'through'}`;
@@ -38,7 +38,7 @@ export function leaderName({ brokerId, leaderEpoch, isDirect }: LeaderEndpoint):
 
 export class ClusterRouter {
   readonly view: ClusterView;
-  /** Who says what is waited for. */
+  /** Logs warnings about long waits. */
   readonly waits?: Waits | undefined;
   readonly #parts: ClusterRouterParts;
   readonly #endpoints: BrokerEndpoints;
@@ -60,8 +60,9 @@ export class ClusterRouter {
   }
 
   /**
-   * The node that serves the partition now. Undefined while it has no leader, is unknown, or its
-   * leader is being probed: `onChange` tells when to ask again, and newer metadata is asked for here.
+   * Returns the node that currently serves the partition. Returns undefined while the partition is unknown or
+   * leaderless (and requests a metadata refresh), or while its leader is being probed. `onChange` signals when to call
+   * again.
    */
   leader(topic: string, partition: number): LeaderEndpoint | undefined {
     const known = this.view.topic(topic)?.partitions[partition];
@@ -73,7 +74,7 @@ export class ClusterRouter {
     return endpoint === undefined ? undefined : { ...endpoint, leaderEpoch: known.leaderEpoch };
   }
 
-  /** A replica beside the leader; undefined while it cannot be reached itself. */
+  /** Returns the endpoint of a follower replica, or undefined while it is not directly reachable. */
   replica({ leaderEpoch }: LeaderEndpoint, brokerId: number): LeaderEndpoint | undefined {
     const endpoint = this.#endpoints.endpoint(brokerId);
     return endpoint?.isDirect === true ? { ...endpoint, leaderEpoch } : undefined;
@@ -83,28 +84,28 @@ export class ClusterRouter {
     return this.#parts.pool.channel(address);
   }
 
-  /** A call that any node can answer; see NodePool. */
+  /** Makes a call that any node can serve; see NodePool. */
   callAnyNode<T>(run: (channel: Channel, options: CallOptions) => Promise<T>, options?: NodeCallOptions): Promise<T> {
     return this.#parts.pool.call(run, options);
   }
 
-  /** The endpoint has answered. */
+  /** Reports that the endpoint responded. */
   reportAnswer(endpoint: Endpoint): void {
     this.#parts.pool.succeeded(endpoint.address);
   }
 
-  /** A stream or call to the endpoint broke off, or was not answered. */
+  /** Reports that a stream or call to the endpoint broke or received no response. */
   reportUnreachable(endpoint: Endpoint): void {
     this.#endpoints.failed(endpoint);
     this.view.requestRefresh();
   }
 
-  /** The endpoint refused something of a partition: what that says about metadata and routing. */
+  /** Updates metadata and routing after the endpoint rejected a request for a partition. */
   reportRefusal(endpoint: Endpoint, { topic, partition }: TopicPartition, error: BarnabasError): void {
     const isElsewhere = error.errorName === 'NOT_LEADER_OR_FOLLOWER' || error.errorName === 'NOT_COORDINATOR';
     if (isElsewhere) this.#endpoints.doesNotPassOn(endpoint);
     if (error.errorName === 'UNKNOWN_LEADER_EPOCH') {
-      // The node is behind, or the topic was recreated and the metadata here is of the deleted one.
+      // Either the node's metadata is stale, or the topic was recreated and ours describes the deleted one.
       this.#endpoints.isBehind(endpoint);
       this.view.doubtLeader(topic, partition);
       this.view.requestRefresh();
@@ -119,7 +120,7 @@ export class ClusterRouter {
     if (error.action === 'refresh-metadata' || error.action === 'retry-elsewhere') this.view.requestRefresh();
   }
 
-  /** Calls back when `leader` may answer otherwise than before. */
+  /** Calls the listener when the result of `leader` may have changed. */
   onChange(listener: () => void): () => void {
     const stops = [this.view.onChange(listener), this.#endpoints.onChange(listener)];
     return () => {
@@ -127,7 +128,7 @@ export class ClusterRouter {
     };
   }
 
-  /** Nothing is to be tried again. */
+  /** Once the router is closed, callers must not retry. */
   get isClosed(): boolean {
     return this.#isClosed;
   }

@@ -1,15 +1,15 @@
 /**
- * What a client knows of a cluster: brokers, topics, leaders. The port through which everything that
- * routes reads metadata; MetadataCache fills it from the public API, and a gateway may fill it from
- * the metadata log that it follows.
+ * A client's view of the cluster: brokers, topics and leaders. All routing reads metadata through this interface.
+ * MetadataCache implements it with the public API, and a gateway may implement it with the metadata log that it
+ * follows.
  */
 
 import type { BarnabasError, CurrentLeader } from '@barnabas/protocol';
 
 export interface BrokerNode {
-  /** Its node.id. */
+  /** The broker's node.id. */
   readonly id: number;
-  /** `host:port` that it advertises. */
+  /** The advertised `host:port`. */
   readonly address: string;
   readonly rack: string;
   /** Registered but not serving. */
@@ -29,44 +29,44 @@ export interface TopicMetadata {
   readonly name: string;
   readonly topicId: string;
   readonly internal: boolean;
-  /** Index is the partition number. */
+  /** Indexed by partition number. */
   readonly partitions: readonly PartitionMetadata[];
 }
 
-/** Why the cluster tells nothing of a topic, and when it said so by the client's monotonic clock. */
+/** The error that the cluster returned for a topic's metadata, and when, by the client's monotonic clock. */
 export interface TopicRefusal {
   readonly error: BarnabasError;
   readonly atMs: number;
 }
 
 export interface ClusterView {
-  /** As far as known now; undefined if there is none or it has not been asked for. */
+  /** Returns cached metadata; undefined if the topic does not exist or has not been requested. */
   topic(name: string): TopicMetadata | undefined;
-  /** Where the newest answer about a topic was an error that asking again does not mend: a missing permission. */
+  /** Returns the topic's latest metadata error if it is non-retriable, such as a missing permission. */
   refusal?(name: string): TopicRefusal | undefined;
   broker(id: number): BrokerNode | undefined;
   readonly brokers: ReadonlyMap<number, BrokerNode>;
-  /** Empty until the cluster has first answered. */
+  /** Empty until the cluster's first response. */
   readonly clusterId: string;
   /**
-   * The topic, once it is known; asks for it until then. Rejects with UNKNOWN_TOPIC_OR_PARTITION when
-   * `timeoutMs` is over, and at once where asking again is no use (an illegal name, no permission).
+   * Requests the topic's metadata until it is known. Rejects with UNKNOWN_TOPIC_OR_PARTITION after `timeoutMs`, and
+   * immediately on a non-retriable error (an invalid name, a missing permission).
    */
   ensureTopic(name: string, options: EnsureTopicOptions): Promise<TopicMetadata>;
-  /** Something here has proved to be out of date: ask for newer soon. Many calls become one. */
+  /** Schedules a refresh because some metadata proved stale. Calls are coalesced. */
   requestRefresh(): void;
-  /** A node has said who leads a partition (KIP-951). Ignored unless the epoch is later than what is known. */
+  /** Records a leader reported by a node (KIP-951). Ignored unless its epoch is newer than the known one. */
   learnLeader(topic: string, partition: number, leader: CurrentLeader): void;
   /**
-   * Who should know of the epoch in which the partition is believed to be led does not: what was learned of it
-   * is forgotten, since it may be of a topic of that name that was deleted.
+   * Discards what `learnLeader` recorded for the partition, because a node that should know that epoch does not. The
+   * epoch may belong to a deleted topic of the same name.
    */
   doubtLeader(topic: string, partition: number): void;
-  /** Calls back after each change. Returns what ends that. */
+  /** Calls the listener after each change. Returns a function that removes it. */
   onChange(listener: () => void): () => void;
 }
 
-/** The topic with this leader of the partition; undefined if the topic already has this leader epoch or a later one. */
+/** Returns the topic with the partition's new leader; undefined if it already has this leader epoch or a later one. */
 export function withLeader(
   topic: TopicMetadata,
   partition: number,
@@ -77,7 +77,7 @@ export function withLeader(
   return { ...topic, partitions: topic.partitions.with(partition, { ...known, leader: leaderId, leaderEpoch }) };
 }
 
-/** The topic with the partition as metadata has it; undefined if nothing else was known. */
+/** Returns the topic with the partition reverted to its fetched metadata; undefined if no newer leader was learned. */
 export function withoutLearned(
   topic: TopicMetadata,
   told: TopicMetadata | undefined,
@@ -90,6 +90,6 @@ export function withoutLearned(
 
 export interface EnsureTopicOptions {
   readonly timeoutMs: number;
-  /** Create it if it does not exist and the cluster allows that. */
+  /** Create the topic if it does not exist and the cluster allows it. */
   readonly allowAutoTopicCreation: boolean;
 }

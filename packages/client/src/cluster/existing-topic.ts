@@ -3,13 +3,13 @@ import { toBarnabasError } from '@barnabas/protocol';
 import type { ClusterRouter } from './cluster-router.js';
 import type { TopicMetadata } from './cluster-view.js';
 
-/** Enough for a topic that was just created to reach the node that is asked. */
+/** Long enough for a newly created topic to propagate to the queried node. */
 const MISSING_TOPIC_MS = 5_000;
 const DEFAULT_TIMEOUT_MS = 30_000;
 
 /**
- * With `timeoutMs`, waits that long for the topic. Without it, a missing topic is rejected with UNKNOWN_TOPIC_OR_PARTITION
- * after 5 s, while a cluster that cannot be reached is tried for 30 s.
+ * With `timeoutMs`, waits that long for the topic. Without it, rejects with UNKNOWN_TOPIC_OR_PARTITION after 5 s if the
+ * topic is missing, but retries an unreachable cluster for 30 s.
  */
 export async function existingTopic(
   { view }: ClusterRouter,

@@ -1,6 +1,6 @@
 /**
- * Unary calls that each leader answers for its own partitions: offsets, deletion of records. Splits
- * the entries by leader, asks all at once, and asks again where the failure passes.
+ * Unary calls that each leader serves for its own partitions, such as offset lookups and record deletion. Groups the
+ * entries by leader, calls all leaders in parallel, and retries transient errors.
  */
 import { BarnabasError, errorFromProto, noSuchPartition, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -15,7 +15,7 @@ import { whenNews } from './news.js';
 import { ReportLimit } from './report-limit.js';
 import { leaderNotice, waitsOf } from './waits.js';
 
-/** The wire's answer about one entry. */
+/** The wire result for one entry. */
 interface EntryResult {
   readonly error?: v1.Error | undefined;
 }
@@ -23,8 +23,8 @@ interface EntryResult {
 export interface LeaderCall<Entry extends TopicPartition, Result extends EntryResult> {
   readonly entries: readonly Entry[];
   /**
-   * Answers in the order of the entries. `leaderEpochs` has the epoch in which each partition is believed
-   * to be led there, for calls that carry it: a leader of the past refuses them.
+   * Must return results in the order of the entries. `leaderEpochs` holds each partition's expected leader epoch, for
+   * calls that carry it so that a stale leader rejects them.
    */
   readonly send: (
     channel: Channel,
@@ -35,14 +35,14 @@ export interface LeaderCall<Entry extends TopicPartition, Result extends EntryRe
   readonly timeoutMs: number;
 }
 
-/** What goes to one node in one round. */
+/** The entries sent to one node in one round. */
 interface LeaderGroup<Entry> {
   readonly endpoint: Endpoint;
   readonly entries: Entry[];
   readonly leaderEpochs: number[];
 }
 
-/** The answers, or what went wrong with each, in the order of the entries. */
+/** Returns a result or an error for each entry, in order. */
 export async function callLeaders<Entry extends TopicPartition, Result extends EntryResult>(
   router: ClusterRouter,
   call: LeaderCall<Entry, Result>,
@@ -58,7 +58,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
   readonly #call: LeaderCall<Entry, Result>;
   readonly #deadlineMs: number;
   readonly #open: Set<Entry>;
-  /** The last answer of each; of those open, a failure that may pass. */
+  /** The latest outcome of each entry. For open entries it is a retriable error. */
   readonly #outcomes = new Map<Entry, Result | BarnabasError>();
   readonly #reports: ReadonlyMap<Entry, ReportLimit>;
 
@@ -92,7 +92,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
       if (this.#open.size === 0 || leftMs <= 0 || this.#router.isClosed) return;
       this.#tellOfWaiting();
       await whenNews(this.#router, Math.min(leftMs, backoffMs(policy, rounds, environment.random)));
-      // One more try could only time out, and hide why the others failed.
+      // Another attempt could only time out, which would hide the real error.
       if (this.#now() >= this.#deadlineMs) return;
     }
   }
@@ -150,7 +150,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
     else this.#close(entry, error);
   }
 
-  /** A partition that the topic still does not have after metadata was asked for again. */
+  /** Fails the entries whose partition still does not exist after a metadata refresh. */
   #closeImpossible(): void {
     for (const entry of this.#open) {
       const count = this.#router.view.topic(entry.topic)?.partitions.length;

@@ -1,4 +1,4 @@
-/** Callbacks that want to hear of a change. One that is taken off while others are called is not called. */
+/** A set of change listeners. A listener that is removed during a notification is not called. */
 export class Listeners {
   readonly #callbacks = new Set<() => void>();
 

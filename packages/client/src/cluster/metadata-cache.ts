@@ -1,13 +1,13 @@
 /**
- * The cluster as the public API tells it: a watch that pushes changes, and questions where the watch
- * does not serve (it is not open yet, a topic is new to it, something proved stale, it has been
- * silent for metadata.max.age.ms).
+ * Caches cluster metadata from the public API. A watch pushes changes. Explicit requests cover the cases that the watch
+ * does not: it is not open yet, it does not include a topic, metadata proved stale, or it has been silent for
+ * metadata.max.age.ms.
  *
  * Invariants:
- *   MC1  what is known never goes back: an answer older than what was applied before is dropped, and
- *        the leader epoch of a partition never falls while the topic lives
- *   MC2  the topics watched are those asked for, or all
- *   MC3  one cluster: a node with another cluster id is refused
+ *   MC1  metadata never regresses: a response older than one already applied is dropped, and a partition's leader
+ *        epoch never decreases during the topic's lifetime
+ *   MC2  the watch covers the requested topics, or all topics
+ *   MC3  there is one cluster: a node with a different cluster id is rejected
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, ERRORS, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -28,22 +28,22 @@ export interface MetadataCacheParts {
   readonly pool: NodePool;
   readonly environment: Environment;
   readonly options: ConnectionOptions;
-  /** `all` watches every topic, `asked` those that ensureTopic has been called for. */
+  /** `all` watches every topic; `asked` watches those passed to ensureTopic. */
   readonly topics: 'all' | 'asked';
 }
 
 type Watch = MessageStream<v1.WatchMetadataResponse, never>;
 
-/** Topics new to the watch gather for this long before a new watch that includes them is opened. */
+/** Newly requested topics accumulate for this long before the watch is reopened to include them. */
 const WIDEN_WATCH_AFTER_MS = 50;
 
 export class MetadataCache implements ClusterView {
   readonly #parts: MetadataCacheParts;
   readonly #topics = new Map<string, TopicMetadata>();
-  /** The same without what nodes have said of leaders besides. */
+  /** The topics as fetched, without the leaders recorded by `learnLeader`. */
   readonly #told = new Map<string, TopicMetadata>();
   readonly #refusals = new Map<string, TopicRefusal>();
-  /** Metadata offset up to which each topic is true; kept for topics that are gone. */
+  /** The metadata offset as of which each topic is current. Retained for deleted topics. */
   readonly #topicOffsets = new Map<string, number>();
   readonly #brokers = new Map<number, BrokerNode>();
   #brokersOffset = -1;
@@ -73,7 +73,7 @@ export class MetadataCache implements ClusterView {
     return this.#brokers;
   }
 
-  /** Every topic known. */
+  /** All known topics. */
   get topics(): ReadonlyMap<string, TopicMetadata> {
     return this.#topics;
   }
@@ -123,13 +123,13 @@ export class MetadataCache implements ClusterView {
       const error = await this.#fetch({ topics: [name], allowAutoTopicCreation, brokersOnly: false }, leftMs, name);
       if (this.#topics.has(name)) continue;
       if (error !== undefined && !error.retriable) throw error;
-      // Of a cluster that cannot be reached the pool tells.
+      // The pool reports an unreachable cluster.
       if (error === undefined || !isUnreachable(error)) {
         waitsOf(this.#parts.pool).failed(`topic ${name}`, () => missingTopicNotice(name, error));
       }
       const pauseMs = backoffMs(policy, failures, environment.random);
       if (this.#closed) throw new BarnabasError('INVALID_REQUEST', 'the client is closed');
-      // A last attempt that had almost no time says less than the response before it.
+      // A final attempt with almost no time left is less informative than the previous response.
       const cause = error?.errorName === 'REQUEST_TIMED_OUT' ? (previous ?? error) : error;
       if (this.#now() + pauseMs >= deadline) throw cause ?? notKnown(name, timeoutMs);
       previous = error;
@@ -164,7 +164,7 @@ export class MetadataCache implements ClusterView {
     });
   }
 
-  /** Asks a node for the topics known so far, now. */
+  /** Refreshes the metadata of the known topics immediately. */
   async refresh(): Promise<void> {
     this.#refreshing ??= this.#refresh().finally(() => {
       this.#refreshing = undefined;
@@ -183,7 +183,7 @@ export class MetadataCache implements ClusterView {
     if (error !== undefined) throw error;
   }
 
-  /** Asks and applies. Returns what went wrong with the call, or with the topic `about`. */
+  /** Fetches and applies metadata. Returns the error of the call, or of the topic `about`. */
   async #fetch(request: v1.GetMetadataRequest, timeoutMs: number, about?: string): Promise<BarnabasError | undefined> {
     try {
       const response = await this.#parts.pool.call(
@@ -221,7 +221,7 @@ export class MetadataCache implements ClusterView {
     this.#announce();
   }
 
-  /** What a full state does not name is gone. */
+  /** Removes everything that is missing from a full snapshot. */
   #forgetMissing({ topics, metadataOffset }: v1.WatchMetadataResponse): void {
     if (metadataOffset >= this.#brokersOffset) this.#brokers.clear();
     const named = new Set(topics.map(({ name }) => name));
@@ -266,7 +266,7 @@ export class MetadataCache implements ClusterView {
     }
   }
 
-  /** A leader that a node has named may be news to the node that tells of the topic. */
+  /** Keeps learned leaders that are newer than the ones in this response. */
   #withLearnedLeaders(told: TopicMetadata): TopicMetadata {
     const known = this.#topics.get(told.name);
     if (known?.topicId !== told.topicId) return told;
@@ -276,7 +276,10 @@ export class MetadataCache implements ClusterView {
     }, told);
   }
 
-  /** Its leaders are forgotten too: a new topic of that name begins at leader epoch 0, and would never be believed. */
+  /**
+   * Also discards learned leaders: a recreated topic starts at leader epoch 0, and its leaders would otherwise be
+   * ignored.
+   */
   #removeTopic(name: string, asOf: number): void {
     if (!this.#isNews(name, asOf)) return;
     this.#topics.delete(name);
@@ -295,7 +298,7 @@ export class MetadataCache implements ClusterView {
     this.#watchTimer ??= this.#parts.environment.timers.after(WIDEN_WATCH_AFTER_MS, () => this.#openWatch());
   }
 
-  /** Opens the watch, in place of one for fewer topics. With nothing to watch there is none. */
+  /** Opens the watch, replacing one that covers fewer topics. Does nothing if there is nothing to watch. */
   #openWatch(): void {
     this.#watchTimer?.cancel();
     this.#watchTimer = undefined;
@@ -336,7 +339,7 @@ export class MetadataCache implements ClusterView {
     this.#watch = undefined;
     pool.failed(address);
     const policy = { baseMs: options.reconnectBackoffMs, maxMs: options.reconnectBackoffMaxMs };
-    // A node without the watch is asked again at metadata.max.age.ms, and otherwise only when something is stale.
+    // If the node does not support the watch, retry after metadata.max.age.ms. Until then, refresh only when stale.
     const isUnserved = error?.status === 'UNIMPLEMENTED';
     const pauseMs = isUnserved
       ? options.metadataMaxAgeMs
@@ -355,7 +358,7 @@ export class MetadataCache implements ClusterView {
     });
   }
 
-  /** Other changes do not end the pause: two callers that wait for missing topics would wake each other without end. */
+  /** Unrelated changes do not end the wait, or two callers waiting for missing topics would wake each other forever. */
   #pauseUntilKnown(name: string, pauseMs: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
@@ -372,7 +375,7 @@ export class MetadataCache implements ClusterView {
 
   #logFailure(thrown: unknown): void {
     const error = toBarnabasError(thrown);
-    // Of a cluster that cannot be reached the pool tells.
+    // The pool reports an unreachable cluster.
     if (this.#closed || isUnreachable(error)) return;
     this.#parts.environment.logger.warn('the cluster does not tell of its topics and brokers', {
       error: error.message,

@@ -1,9 +1,9 @@
-/** Waiting for what a client knows of its cluster to change. */
+/** Waits for changes to the client's metadata. */
 import type { TopicPartition } from '../records.js';
 import { backoffMs, sleep } from './backoff.js';
 import type { ClusterRouter } from './cluster-router.js';
 
-/** Resolves when the router knows more, or after `delayMs`. */
+/** Resolves on the router's next change, or after `delayMs`. */
 export async function whenNews(router: ClusterRouter, delayMs: number): Promise<void> {
   let stop: () => void = () => undefined;
   const changed = new Promise<void>((resolve) => {
@@ -19,10 +19,9 @@ export interface PartitionWait {
 }
 
 /**
- * Waits until the topic's metadata has the partition. The caller knows from the group's coordinator that the
- * partition exists, but the brokers asked here may hear of new partitions later than the coordinator. Resolves to
- * whether the metadata has it; false when the time is up, or the partition is not wanted any more. Rejects with
- * the errors of ClusterView.ensureTopic.
+ * Waits until the topic's metadata includes the partition. The caller knows from the group coordinator that the
+ * partition exists, but other brokers may learn of new partitions later. Resolves with true once it is included, and
+ * with false on timeout or if the partition is no longer wanted. Rejects with the errors of ClusterView.ensureTopic.
  */
 export async function whenPartitionKnown(
   router: ClusterRouter,

@@ -1,9 +1,9 @@
 /**
- * Calls that any node can answer: metadata, admin, producer ids. Stays with a node while it answers;
- * goes on to the next when it does not, from the bootstrap list and then the brokers that metadata
- * has named, with a pause after each full round.
+ * Makes the calls that any node can serve: metadata, admin and producer ids. Uses one node as long as it responds, then
+ * fails over to the next: first the bootstrap list, then the brokers in the metadata, with a backoff after each full
+ * round.
  *
- * Knows nothing of partitions and leaders; see ClusterRouter.
+ * It is unaware of partitions and leaders; see ClusterRouter.
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, Connector, Environment } from '@barnabas/rpc';
@@ -13,33 +13,33 @@ import { waitsOf } from './waits.js';
 import type { WaitNotice, Waits } from './waits.js';
 
 export interface NodePoolParts {
-  /** `host:port`. Empty for a gateway, which knows brokers from the metadata log alone: then there are no detours. */
+  /** `host:port` addresses. Empty for a gateway, which learns brokers from the metadata log and so has no detours. */
   readonly bootstrap: readonly string[];
   readonly connector: Connector;
   readonly environment: Environment;
   readonly options: ConnectionOptions;
-  /** Who says what is waited for. Default nobody. */
+  /** Logs warnings about long waits. By default none are logged. */
   readonly waits?: Waits;
 }
 
 export interface NodeCallOptions {
-  /** With its retries; default default.api.timeout.ms. */
+  /** Includes retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
 }
 
-/** Shorter than the time between two looks of Waits. */
+/** Shorter than the check interval of Waits. */
 const PROBE_MS = 2_500;
 
 export class NodePool {
   readonly bootstrap: readonly string[];
-  /** Who says what is waited for. */
+  /** Logs warnings about long waits. */
   readonly waits?: Waits | undefined;
   readonly #parts: NodePoolParts;
   #others: readonly string[] = [];
   #current = 0;
   #closed = false;
   readonly #answering = new Set<string>();
-  /** How a node that has never answered was asked in vain. */
+  /** The error from probing a node that has never responded. */
   #silence: BarnabasError | undefined;
 
   constructor(parts: NodePoolParts) {
@@ -48,7 +48,7 @@ export class NodePool {
     this.waits = parts.waits;
   }
 
-  /** The node to use now. BROKER_NOT_AVAILABLE where there is no bootstrap list and no broker serves. */
+  /** The current node. Throws BROKER_NOT_AVAILABLE if there is no bootstrap list and no broker is serving. */
   get address(): string {
     const all = this.#addresses();
     const address = all[this.#current % Math.max(1, all.length)];
@@ -56,18 +56,18 @@ export class NodePool {
     return address;
   }
 
-  /** The bootstrap address to use now. */
+  /** The current bootstrap address. */
   get bootstrapAddress(): string {
     return this.bootstrap[this.#current % this.bootstrap.length] as string;
   }
 
-  /** A bootstrap address other than this one, best one that answers; undefined if there is none. */
+  /** Returns a different bootstrap address, preferably a responsive one, or undefined if there is none. */
   bootstrapOtherThan(address: string): string | undefined {
     const others = this.bootstrap.filter((other) => other !== address);
     return others.find((other) => this.#answering.has(other)) ?? others[0];
   }
 
-  /** Brokers that can answer when the bootstrap list does not. */
+  /** Sets the brokers to fall back on when the bootstrap nodes do not respond. */
   setBrokers(addresses: readonly string[]): void {
     this.#others = addresses.filter((address) => !this.bootstrap.includes(address));
   }
@@ -76,13 +76,13 @@ export class NodePool {
     return this.#parts.connector.channel(address);
   }
 
-  /** The node has answered. */
+  /** Reports that the node responded. */
   succeeded(address: string): void {
     this.#silence = undefined;
     this.#answering.add(address);
   }
 
-  /** The node cannot be reached: the next one's turn, if this was the current. */
+  /** Reports that the node is unreachable. If it was the current node, moves on to the next. */
   failed(address: string): void {
     this.#answering.delete(address);
     if (this.#addresses().length === 0) return;
@@ -90,14 +90,14 @@ export class NodePool {
     else if (address === this.bootstrapAddress) this.#current++;
   }
 
-  /** Whether the node's last call was answered. */
+  /** Whether the node responded to its last call. */
   isAnswering(address: string): boolean {
     return this.#answering.has(address);
   }
 
   /**
-   * Runs a unary call against one node after another until it succeeds, fails for good, or the time
-   * is over. Only for calls that may be sent twice.
+   * Tries a unary call on one node after another until it succeeds, fails permanently or times out. Use it only for
+   * idempotent calls.
    */
   async call<T>(
     run: (channel: Channel, options: CallOptions) => Promise<T>,
@@ -122,7 +122,7 @@ export class NodePool {
     }
   }
 
-  /** What a call waits for that has failed like this, or has not been answered yet. */
+  /** Describes the wait of a call that last failed with this error, or that has had no response yet. */
   #noticeOf(last: BarnabasError | undefined): WaitNotice | undefined {
     const addresses = this.#addresses();
     if (this.#closed || addresses.length === 0) return undefined;
@@ -133,7 +133,7 @@ export class NodePool {
       };
     }
     if (addresses.some((address) => this.isAnswering(address))) return undefined;
-    // Some calls take their time, and then the node answers others.
+    // The call may simply be slow, so probe whether the node responds to others.
     if (last === undefined && this.#silence === undefined) {
       void this.#probe(this.address);
       return undefined;
@@ -184,7 +184,7 @@ export class NodePool {
     }
   }
 
-  /** The first round over all nodes goes without a pause. */
+  /** There is no backoff during the first round over all nodes. */
   #pause(failures: number): number {
     const { environment, options } = this.#parts;
     const rounds = Math.floor(failures / Math.max(1, this.#addresses().length));
@@ -197,7 +197,7 @@ export class NodePool {
   }
 }
 
-/** Whether the failure says that the node, not the request, is the trouble. */
+/** Whether the error indicates a problem with the node rather than with the request. */
 export function isUnreachable(error: BarnabasError): boolean {
   return (
     error.errorName === 'NETWORK_EXCEPTION' ||

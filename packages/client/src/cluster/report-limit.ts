@@ -1,25 +1,25 @@
 /**
- * Decides when a retriable failure is final. Failures that a person must look at (action `report`: a corrupt
- * log, for example) are retried a few times, in case another replica takes the lead; then the caller gets the
- * error, instead of waiting until its timeout.
+ * Decides when a retriable error becomes final. Errors that need human attention (action `report`, such as a corrupt
+ * log) are retried a few times in case another replica becomes leader. Then the caller gets the error instead of
+ * waiting for its timeout.
  */
 import type { BarnabasError } from '@barnabas/protocol';
 
-/** Failures to be reported, with no success between them, before the caller gets the error: about a second. */
+/** The number of consecutive reportable errors after which the caller gets the error. This takes about a second. */
 const MAX_REPORTS = 5;
 
-/** Counts for one partition that is read or asked about. */
+/** Counts the errors of one partition that is being read or queried. */
 export class ReportLimit {
   #reports = 0;
 
-  /** Counts the failure; true when it is the last that is waited for. */
+  /** Counts the error, and returns true if it should not be retried. */
   isFinal(error: BarnabasError): boolean {
     if (!error.retriable) return true;
     const isToReport = error.action === 'report' || error.action === 'retry-briefly';
     return isToReport && ++this.#reports >= MAX_REPORTS;
   }
 
-  /** Something good came. */
+  /** Called after a success. */
   reset(): void {
     this.#reports = 0;
   }

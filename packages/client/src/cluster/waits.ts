@@ -1,13 +1,13 @@
 /**
- * Says what a client waits for: an address where nothing answers, a topic that does not exist, a missing leader. A
- * failure that passes within seconds is not worth a word. One that lasts is told once, and then rarely.
+ * Logs what a client is waiting for: an unresponsive address, a missing topic or a missing leader. Failures that clear
+ * within seconds are not logged. A lasting failure is logged once, and then only occasionally.
  *
- * Owns when something is said; the text comes from whoever tries again.
+ * This module decides when to log; the retrying caller supplies the text.
  */
 import type { Timer } from '@barnabas/common';
 import type { Environment } from '@barnabas/rpc';
 
-/** What is waited for, why, and what a person can do about it. */
+/** What the client is waiting for, why, and what the user can do about it. */
 export interface WaitNotice {
   readonly message: string;
   readonly error?: string | undefined;
@@ -21,7 +21,7 @@ export function noSuchTopic(topic: string): WaitNotice {
   };
 }
 
-/** `partitions`: their names. Without a failure, or with one, of the leader that was asked last. */
+/** `partitions` holds their names. `failure` is the error, if any, from the last leader that was tried. */
 export function leaderNotice(partitions: string, failure: unknown): WaitNotice {
   return {
     message: `the leader of ${partitions} does not answer`,
@@ -30,26 +30,29 @@ export function leaderNotice(partitions: string, failure: unknown): WaitNotice {
   };
 }
 
-/** The first words come after this long. */
+/** Delay before the first warning. */
 const TELL_AFTER_MS = 3_000;
-/** The same words are not repeated sooner. */
+/** Minimum interval between identical warnings. */
 const TELL_AGAIN_MS = 60_000;
-/** Failures further apart than this are not one wait. */
+/** Failures further apart than this count as separate waits. */
 const MAX_GAP_MS = 10_000;
 
 export class Waits {
   readonly #environment: Pick<Environment, 'clock' | 'timers' | 'logger'> | undefined;
-  /** What fails now, by name. */
+  /** The operations that are currently failing, by name. */
   readonly #failing = new Map<string, { readonly sinceMs: number; lastMs: number }>();
-  /** When each message was last told. */
+  /** When each message was last logged. */
   readonly #toldMs = new Map<string, number>();
 
-  /** Without an environment nothing is said: nodes of the cluster have logs and metrics of their own for what they wait for. */
+  /** Without an environment nothing is logged. Cluster nodes report their waits in their own logs and metrics. */
   constructor(environment?: Pick<Environment, 'clock' | 'timers' | 'logger'>) {
     this.#environment = environment;
   }
 
-  /** An attempt begins that may hang. `notice` is asked while it lasts; undefined: there is nothing to say. Returns its end. */
+  /**
+   * Tracks an attempt that may hang. `notice` is polled while it lasts, and returns undefined if there is nothing to
+   * log. Returns a function that ends the tracking.
+   */
   begin(notice: () => WaitNotice | undefined): () => void {
     const environment = this.#environment;
     if (environment === undefined) return nothing;
@@ -63,7 +66,7 @@ export class Waits {
     return () => timer.cancel();
   }
 
-  /** Something has failed, and is tried again. */
+  /** Records a failure that will be retried. */
   failed(name: string, notice: () => WaitNotice): void {
     if (this.#environment === undefined) return;
     const nowMs = this.#environment.clock.monotonic();
@@ -76,23 +79,23 @@ export class Waits {
     if (nowMs - known.sinceMs >= TELL_AFTER_MS) this.tell(notice());
   }
 
-  /** It has succeeded, or is not tried any more. */
+  /** Records that the operation succeeded or was abandoned. */
   over(name: string): void {
     this.#failing.delete(name);
   }
 
-  /** Nothing fails now: a caller on a hot path need not make a name. */
+  /** True if nothing is failing, so that a caller on a hot path can skip building a name. */
   get isQuiet(): boolean {
     return this.#failing.size === 0;
   }
 
-  /** Says it now, unless it was said a moment ago. */
+  /** Logs the notice now, unless it was logged recently. */
   tell({ message, error, action }: WaitNotice): void {
     if (this.#environment === undefined) return;
     const { clock, logger } = this.#environment;
     const nowMs = clock.monotonic();
     if (nowMs - (this.#toldMs.get(message) ?? Number.NEGATIVE_INFINITY) < TELL_AGAIN_MS) return;
-    // A program may name any number of topics in its life.
+    // Prune old entries, because a program may use any number of topics over its lifetime.
     for (const [told, atMs] of this.#toldMs) if (nowMs - atMs >= TELL_AGAIN_MS) this.#toldMs.delete(told);
     this.#toldMs.set(message, nowMs);
     logger.warn(message, { ...(error === undefined ? {} : { error }), action });
@@ -103,5 +106,5 @@ const nothing = (): void => undefined;
 
 const SILENT = new Waits();
 
-/** Who tells for a router or a pool. Programs have routers of their own making, which have nobody. */
+/** Returns the Waits of a router or pool, or a silent one for routers that applications built themselves. */
 export const waitsOf = ({ waits = SILENT }: { readonly waits?: Waits | undefined }): Waits => waits;

@@ -1,8 +1,8 @@
-/** Brokers and addresses as the wire has them. */
+/** Converts brokers and addresses from wire messages. */
 import type { v1 } from '@barnabas/protocol';
 import type { BrokerNode } from './cluster-view.js';
 
-/** `host:port`; an IPv6 host stands in brackets. */
+/** Formats `host:port`, with an IPv6 host in brackets. */
 export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -1,12 +1,12 @@
 /**
- * How the application takes records: by async iteration, by polls, or by handlers. Owns whether one of these is under
- * way, what the application is at (for max.poll.interval.ms), and how it is woken and ended.
+ * Delivers records to the application through async iteration, polls or handlers. Tracks whether one of these is active
+ * and the application's progress (for max.poll.interval.ms), and handles wakeup and shutdown.
  *
  * Invariants:
- *   AL1  one loop, poll or run at a time
- *   AL2  an application that asks for more records is done with those it had, also if it is then woken without any
- *   AL3  the event loop has its turn before a poll gives nothing: connections bring records only then
- * Does not own: what there is to read (Reading), what is done (HandOut, HandlerRun).
+ *   AL1  only one loop, poll or run is active at a time
+ *   AL2  requesting more records marks the previous ones as processed, even if the request is woken without any
+ *   AL3  a poll yields to the event loop before returning empty, because only then can connections deliver records
+ * Reading owns the available data. HandOut and HandlerRun track which records are processed.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
@@ -21,11 +21,11 @@ import type { ResolvedRunOptions } from './run-options.js';
 export interface ApplicationLoopParts {
   readonly environment: Environment;
   readonly reading: Reading;
-  /** The application begins to take records. */
+  /** Called when the application starts consuming. */
   readonly onBegin: () => void;
-  /** It asks for records. */
+  /** Called when the application requests records. */
   readonly onPoll: () => void;
-  /** There is nothing for it now; throws where there never will be. */
+  /** Called when no records are available. Throws if none ever will be. */
   readonly onNothing: () => void;
 }
 
@@ -35,7 +35,7 @@ export class ApplicationLoop {
   #isWaiting = false;
   #turn = 0;
   #run: HandlerRun | undefined;
-  /** The loop under way, or else the next one, is to end when it next asks. */
+  /** The current loop, or else the next one, must end at its next request for records. */
   #isWoken = false;
   #isClosed = false;
 
@@ -43,12 +43,12 @@ export class ApplicationLoop {
     this.#parts = parts;
   }
 
-  /** What the application is at. */
+  /** The application's current activity. */
   get activity(): Activity {
     return this.#run?.activity ?? { turn: this.#turn, isWaiting: this.#isWaiting };
   }
 
-  /** Records go to handlers, which say themselves what is done. */
+  /** Whether records go to handlers, which track their own completion. */
   get hasHandlers(): boolean {
     return this.#run !== undefined;
   }
@@ -57,7 +57,7 @@ export class ApplicationLoop {
     return this.#isClosed;
   }
 
-  /** Async iteration over what `take` gives. */
+  /** Returns an async iterator over the results of `take`. */
   iterate<T>(take: () => T | undefined): ConsumerIterator<T> {
     this.#begin();
     const { reading } = this.#parts;
@@ -82,7 +82,7 @@ export class ApplicationLoop {
     });
   }
 
-  /** Up to so many records that are there, or come within the time. */
+  /** Returns up to `maxRecords` records, waiting up to `timeoutMs` for some to arrive. */
   async poll(timeoutMs: number, maxRecords: number): Promise<readonly ConsumerRecord[]> {
     if (!(timeoutMs >= 0)) {
       throw new BarnabasError('INVALID_REQUEST', `poll waits for milliseconds from 0, not ${String(timeoutMs)}`);
@@ -114,7 +114,7 @@ export class ApplicationLoop {
     }
   }
 
-  /** Hands records to handlers until it is ended; rejects with what the first of them that fails throws. */
+  /** Passes records to handlers until stopped. Rejects with the first handler error. */
   async run(options: ResolvedRunOptions): Promise<void> {
     this.#begin();
     const { reading, onPoll, onNothing } = this.#parts;
@@ -130,14 +130,14 @@ export class ApplicationLoop {
     }
   }
 
-  /** Ends what is under way, or else what comes next, when it next asks for records. */
+  /** Ends the current loop, poll or run, or else the next one, at its next request for records. */
   wake(): void {
     this.#isWoken = true;
     this.#run?.stop();
     this.#parts.reading.signal();
   }
 
-  /** Nothing more is taken. Resolves when handlers have ended, or the time is over. */
+  /** Stops delivering records. Resolves when the handlers have finished or the timeout expires. */
   async close(timeoutMs: number): Promise<void> {
     const { environment, reading } = this.#parts;
     this.#isClosed = true;
@@ -149,7 +149,7 @@ export class ApplicationLoop {
     await Promise.race([ended, sleep(environment.timers, timeoutMs)]);
   }
 
-  /** Handlers that still run are waited for no longer. */
+  /** Stops waiting for handlers that are still running. */
   abandon(): void {
     this.#run?.abandon();
   }
@@ -173,7 +173,7 @@ export class ApplicationLoop {
     this.#parts.onPoll();
   }
 
-  /** Until there may be more, or the time is over; for one turn of the event loop at least. */
+  /** Waits until more records may be available or the timeout expires, and for at least one event loop iteration. */
   async #whenMore(timeoutMs?: number): Promise<void> {
     const { environment, reading, onNothing } = this.#parts;
     onNothing();
@@ -185,7 +185,7 @@ export class ApplicationLoop {
     timer?.cancel();
   }
 
-  /** Being woken ends one loop. */
+  /** A wakeup ends only one loop. */
   #isToEnd(): boolean {
     const isWoken = this.#isWoken;
     this.#isWoken = false;

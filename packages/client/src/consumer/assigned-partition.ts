@@ -1,53 +1,55 @@
 /**
- * One assigned partition: where the application is, what of it is done, and the subscription that brings more.
+ * The state of one assigned partition: the application's position, its processed offset, and the fetch subscription.
  *
  * Invariants:
- *   AP1  what was fetched before the last seek, pause or loss is never handed out. Whatever breaks continuity
- *        starts a new generation; data carries the one it was fetched for
- *   AP2  everything below `done` has been dealt with: what has been handed out and is still being worked on, or
- *        waits for its turn, lies at it or above
- *   AP3  a suspended partition hands out nothing: it is being given up, or has not been begun
+ *   AP1  data fetched before the last seek, pause or loss is never delivered. Every discontinuity starts a new
+ *        generation, and data is tagged with the generation that it was fetched for
+ *   AP2  everything below `done` is processed; delivered records that are in progress or queued are at or above it
+ *   AP3  a suspended partition delivers nothing: it is being revoked or has not started
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import { PartitionProgress } from '../group/core/partition-progress.js';
 import type { FetchSubscription } from '../fetch/fetch-session.js';
 import type { Position, TopicPartition } from '../records.js';
 
-/** A place in a partition, and the leader epoch of the record before it; -1 if not known. */
+/** An offset in a partition, with the leader epoch of the preceding record (-1 if unknown). */
 export interface PartitionPosition {
   readonly offset: number;
   readonly leaderEpoch: number;
 }
 
-/** Where a partition begins whose position is still to be found. */
+/** The position of a partition whose start offset has not been looked up yet. */
 export const UNKNOWN_POSITION = -1;
 
 export class AssignedPartition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
-  /** Offset of the next record that the application gets; -1 while it is not known. */
+  /** The offset of the next record to deliver; -1 while unknown. */
   position: number;
-  /** The leader epoch of the record before the position, where the application has been given it; else -1. */
+  /** The leader epoch of the record before the position, if that record was delivered; otherwise -1. */
   positionEpoch = -1;
-  /** What its group knows of it. */
+  /** The partition's commit state in the group. */
   readonly progress = new PartitionProgress();
-  /** Where it was begun, or committed last with a transaction: an aborted one goes back there. */
+  /** The start position or last transactional commit. An aborted transaction rewinds to it. */
   #returnTo: PartitionPosition;
-  /** What a transaction commits whose end is not known. */
+  /** The position being committed by a transaction whose outcome is not known yet. */
   #promised: PartitionPosition | undefined;
-  /** It has gone back, though what is promised may be committed. */
+  /** The partition has rewound, although `#promised` may have been committed. */
   #isInDoubt = false;
-  /** Whether its leader is known, and followed as it moves. What the application assigns has been looked up. */
+  /** Whether the leader is known and tracked. Manually assigned partitions have already been looked up. */
   isKnown: boolean;
-  /** Where the application wants it to begin, while the position is not known; undefined: where auto.offset.reset says. */
+  /** The requested start while the position is unknown. If undefined, auto.offset.reset applies. */
   beginning: Position | undefined;
-  /** Why it begins nowhere before the application seeks; undefined: where auto.offset.reset says. */
+  /**
+   * The error that keeps the partition from starting until the application seeks. If undefined, auto.offset.reset
+   * applies.
+   */
   startRefused: BarnabasError | undefined;
-  /** First offset not readable, as last heard; undefined before anything was. */
+  /** The last reported end of the readable offsets; undefined until reported. */
   endOffset: number | undefined;
-  /** Of the topic that a group has assigned: no other of that name is read. Undefined where no group has. */
+  /** The topic id assigned by the group, if any. No other topic with that name is read. */
   readonly assignedTopicId: string | undefined;
-  /** The id of the topic that has been read; undefined before any was. */
+  /** The id of the topic that was read; undefined until one is. */
   #topicId: string | undefined;
   #generation = 0;
   #era = 0;
@@ -57,7 +59,7 @@ export class AssignedPartition implements TopicPartition {
   #isGivenUp = false;
   #subscription: FetchSubscription | undefined;
   #isBusy = false;
-  /** Of what has been handed out and is not done; offset -1: nothing is. */
+  /** The first delivered record that is not yet processed; the offset is -1 if there is none. */
   #inHandOffset = -1;
   #inHandEpoch = -1;
   #working = 0;
@@ -79,7 +81,7 @@ export class AssignedPartition implements TopicPartition {
     return this.#generation;
   }
 
-  /** Changes with every seek: what was handed out before says nothing of what is done after. */
+  /** Changes with every seek. Records delivered in an earlier era do not affect the processed offset. */
   get era(): number {
     return this.#era;
   }
@@ -96,17 +98,17 @@ export class AssignedPartition implements TopicPartition {
     return this.#isSuspended;
   }
 
-  /** It was revoked, or its consumer leaves. */
+  /** The partition was revoked, or its consumer is leaving. */
   get isGivenUp(): boolean {
     return this.#isGivenUp;
   }
 
-  /** It is not this consumer's any more. */
+  /** The consumer no longer owns the partition. */
   get isGone(): boolean {
     return this.#isGone;
   }
 
-  /** What is missing for reading it. Its leader and where to begin are found out also while it is paused. */
+  /** The next prerequisite for reading. The leader and position are looked up even while the partition is paused. */
   get wants(): 'leader' | 'position' | 'subscription' | undefined {
     if (this.#isSuspended || this.#isBusy) return undefined;
     if (!this.isKnown) return 'leader';
@@ -114,19 +116,19 @@ export class AssignedPartition implements TopicPartition {
     return this.#isPaused || this.#subscription !== undefined ? undefined : 'subscription';
   }
 
-  /** Everything below it is done with. */
+  /** The position below which all records are processed. */
   get done(): PartitionPosition {
     if (this.#inHandOffset >= 0) return { offset: this.#inHandOffset, leaderEpoch: this.#inHandEpoch };
     return { offset: this.position, leaderEpoch: this.positionEpoch };
   }
 
-  /** Aborted when what is being worked on is another's. */
+  /** Aborted when the consumer no longer owns the partition. */
   get signal(): AbortSignal {
     this.#abort ??= new AbortController();
     return this.#abort.signal;
   }
 
-  /** It is to be read, and no node serves it or can say where it begins. */
+  /** The partition should be read, but no node serves it or can provide its start offset. */
   get isUnreadable(): boolean {
     if (this.#isPaused || this.#isSuspended) return false;
     return this.#subscription === undefined ? this.position < 0 || !this.isKnown : !this.#subscription.isServed;
@@ -136,7 +138,7 @@ export class AssignedPartition implements TopicPartition {
     this.#subscription = subscription;
   }
 
-  /** Its subscription has ended by itself, or something is being looked up: it wants nothing until `interrupt` or `goOn`. */
+  /** Suppresses `wants` until `interrupt` or `goOn`, because the subscription ended or a lookup is in progress. */
   hold(): void {
     this.#topicId = this.topicId;
     this.#subscription = undefined;
@@ -147,29 +149,29 @@ export class AssignedPartition implements TopicPartition {
     this.#isBusy = false;
   }
 
-  /** Everything of the batch before `offset` has been handed out. */
+  /** Records that the batch has been delivered up to `offset`. */
   advance(offset: number, leaderEpoch: number): void {
     this.position = offset;
     this.positionEpoch = leaderEpoch;
   }
 
-  /** From here on what has been handed out is not done. */
+  /** Marks delivered records from this offset onward as unprocessed. */
   holdAt(offset: number, leaderEpoch: number): void {
     this.#inHandOffset = offset;
     this.#inHandEpoch = leaderEpoch;
   }
 
-  /** The next thing to be handed out, if nothing is in hand already, is not done before `settle`. */
+  /** Marks the next delivered record as unprocessed until `settle`, unless an earlier one already is. */
   takeInHand(): void {
     if (this.#inHandOffset < 0) this.holdAt(this.position, this.positionEpoch);
   }
 
-  /** All that has been handed out is done. */
+  /** Marks all delivered records as processed. */
   settle(): void {
     this.#inHandOffset = -1;
   }
 
-  /** The application has begun to work on records of this partition. */
+  /** Records that the application has started processing records of this partition. */
   begin(): void {
     this.#working++;
   }
@@ -182,7 +184,7 @@ export class AssignedPartition implements TopicPartition {
     for (const wake of waiters) wake();
   }
 
-  /** Resolves when the application works on no record of this partition. */
+  /** Resolves when the application is not processing any record of this partition. */
   whenIdle(): Promise<void> {
     if (this.#working === 0) return Promise.resolve();
     return new Promise((resolve) => {
@@ -190,7 +192,7 @@ export class AssignedPartition implements TopicPartition {
     });
   }
 
-  /** The application wants it elsewhere, and where that is must be looked up: says whether it has not changed its mind. */
+  /** Starts a seek that needs an offset lookup. The returned function reports whether it is still the latest seek. */
   beginSeek(): () => boolean {
     const seek = ++this.#seeks;
     return () => seek === this.#seeks;
@@ -202,18 +204,18 @@ export class AssignedPartition implements TopicPartition {
     this.rewind();
   }
 
-  /** To where `position` will be found to be. */
+  /** Seeks to a position whose offset has yet to be looked up. */
   seekTo(position: Position): void {
     this.seek(UNKNOWN_POSITION);
     this.beginning = position;
   }
 
-  /** What is committed from now on takes the place of what was committed before, wherever that lies. */
+  /** Lets later commits replace earlier ones, even with a lower offset. */
   rewind(): void {
     this.progress.stepBack();
   }
 
-  /** Moves the position by the consumer's own decision, not by a seek of the application. */
+  /** Moves the position on the consumer's own initiative, as opposed to a seek by the application. */
   moveTo({ offset, leaderEpoch }: PartitionPosition): void {
     this.#era++;
     this.position = offset;
@@ -225,15 +227,15 @@ export class AssignedPartition implements TopicPartition {
     this.interrupt();
   }
 
-  /** A transaction is to commit this. */
+  /** Records the position that a transaction will commit. */
   promise({ offset, leaderEpoch = -1 }: { readonly offset: number; readonly leaderEpoch?: number }): void {
     this.#promised = { offset, leaderEpoch };
   }
 
-  /** The transaction has committed. */
+  /** Called when the transaction has committed. */
   keepPromise(): void {
     const promised = this.#promised;
-    // The application has gone elsewhere meanwhile.
+    // The application has moved the position in the meantime.
     if (promised === undefined) return;
     if (this.#isInDoubt) this.moveTo(promised);
     this.#promised = undefined;
@@ -242,7 +244,7 @@ export class AssignedPartition implements TopicPartition {
     this.progress.hasCommitted({ ...promised, metadata: '' }, this.progress.life);
   }
 
-  /** The transaction was aborted: goes back, unless it has already. */
+  /** Called when the transaction has aborted. Rewinds, unless that has already happened. */
   breakPromise(): void {
     if (this.#promised === undefined) return;
     if (!this.#isInDoubt) this.moveTo(this.#returnTo);
@@ -250,7 +252,7 @@ export class AssignedPartition implements TopicPartition {
     this.#isInDoubt = false;
   }
 
-  /** Nothing can be committed before it is known how the last transaction has ended: goes back until then. */
+  /** Rewinds until the last transaction's outcome is known. Nothing can be committed before then. */
   doubtPromise(): void {
     const promised = this.#promised;
     this.moveTo(this.#returnTo);
@@ -258,7 +260,7 @@ export class AssignedPartition implements TopicPartition {
     this.#isInDoubt = promised !== undefined;
   }
 
-  /** Buffered data is dropped, so that it takes no room from other partitions, and fetched again later. */
+  /** Drops buffered data so that it does not take buffer space from other partitions. It is fetched again later. */
   pause(): void {
     this.#isPaused = true;
     this.interrupt();
@@ -268,19 +270,19 @@ export class AssignedPartition implements TopicPartition {
     this.#isPaused = false;
   }
 
-  /** Hands out nothing until `release`, which may never come. */
+  /** Stops delivery until `unsuspend`, which may never be called. */
   suspend(): void {
     if (this.#isSuspended) return;
     this.#isSuspended = true;
     this.interrupt();
   }
 
-  /** It has been begun. One that was revoked while that was under way stays as it is. */
+  /** Called when the partition has started. It stays suspended if it was revoked in the meantime. */
   unsuspend(): void {
     this.#isSuspended = this.#isGone || this.#isGivenUp;
   }
 
-  /** Hands out nothing any more, whatever comes: it was revoked, or its consumer leaves. */
+  /** Stops delivery permanently, because the partition was revoked or its consumer is leaving. */
   giveUp(): void {
     this.#isGivenUp = true;
     this.suspend();
@@ -295,7 +297,7 @@ export class AssignedPartition implements TopicPartition {
     this.interrupt();
   }
 
-  /** Ends what is being fetched and forgets what has been. */
+  /** Cancels the current fetch and invalidates the fetched data. */
   interrupt(): void {
     this.#generation++;
     this.#isBusy = false;

@@ -1,10 +1,10 @@
 /**
- * What has been fetched and not handed out, in the order in which it came, and the way from there to
- * batches: checks, skips what the application must not see, moves positions, gives credit back.
+ * Buffers fetched data in arrival order and turns it into batches. It validates them, skips those that the application
+ * must not see, advances positions and returns credit.
  *
  * Invariants:
- *   BR1  for each partition, batches come in offset order, none twice, none below the position
- *   BR2  the bytes of a message are released when its last batch has been dealt with, or all of it is void
+ *   BR1  each partition's batches are returned in offset order, without duplicates, and none below the position
+ *   BR2  a message's bytes are released when its last batch has been handled, or when the whole message is stale
  */
 import { BarnabasError, readBatchHeader, toBarnabasError, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
@@ -28,7 +28,7 @@ interface Arrival {
 interface DataArrival extends Arrival {
   readonly kind: 'data';
   readonly data: FetchedData;
-  /** Where the next batch begins in the data. */
+  /** The byte offset of the next batch in the data. */
   at: number;
 }
 
@@ -37,7 +37,7 @@ interface EndArrival extends Arrival {
   readonly error: BarnabasError;
 }
 
-/** What comes next: a batch, or a partition whose subscription has ended behind all of its data. */
+/** The next item: a batch, or the end of a partition's subscription, which follows all of its data. */
 export type NextItem =
   | { readonly kind: 'batch'; readonly assigned: AssignedPartition; readonly batch: ConsumerBatch }
   | { readonly kind: 'end'; readonly assigned: AssignedPartition; readonly error: BarnabasError };
@@ -52,7 +52,7 @@ export class BatchReader {
     this.#options = options;
   }
 
-  /** Bytes handed out since the beginning. */
+  /** Total bytes delivered. */
   get takenBytes(): number {
     return this.#takenBytes;
   }
@@ -65,7 +65,7 @@ export class BatchReader {
     this.#arrivals.push({ kind: 'end', assigned, generation, error });
   }
 
-  /** Releases what has become void. */
+  /** Releases stale data. */
   dropStale(): void {
     const left = this.#arrivals.slice(this.#head).filter((arrival) => {
       if (!isStale(arrival)) return true;
@@ -76,7 +76,7 @@ export class BatchReader {
     this.#head = 0;
   }
 
-  /** The next thing there is, if there is one; with a condition, of the partitions that meet it. */
+  /** Returns the next item, if any. With `isReady`, considers only the partitions that satisfy it. */
   next(isReady?: (assigned: AssignedPartition) => boolean): NextItem | undefined {
     return isReady === undefined ? this.#first() : this.#firstOf(isReady);
   }
@@ -96,7 +96,7 @@ export class BatchReader {
     return undefined;
   }
 
-  /** Leaves what others wait for in its place. */
+  /** Leaves the data of partitions that are not ready in place. */
   #firstOf(isReady: (assigned: AssignedPartition) => boolean): NextItem | undefined {
     for (let at = this.#head; at < this.#arrivals.length; at++) {
       const arrival = this.#arrivals[at];
@@ -110,7 +110,7 @@ export class BatchReader {
     return undefined;
   }
 
-  /** The next batch of a message that the application may see. */
+  /** Returns the message's next batch that is visible to the application. */
   #nextOf(arrival: DataArrival): NextItem | undefined {
     const { assigned, data } = arrival;
     const { batches } = data;
@@ -126,7 +126,7 @@ export class BatchReader {
       this.#takenBytes += header.sizeInBytes;
       return { kind: 'batch', assigned, batch: this.#batch(arrival, header, start) };
     }
-    // Offsets behind the last batch that compaction has emptied.
+    // Skip offsets after the last batch that compaction has removed.
     assigned.position = Math.max(assigned.position, data.nextOffset);
     return undefined;
   }
@@ -163,7 +163,7 @@ function isStale({ assigned, generation }: Arrival): boolean {
   return assigned.generation !== generation;
 }
 
-/** The error for bytes that cannot be read. They are fetched again if the application goes on without a seek. */
+/** Builds the error for unreadable data, which is fetched again if the application continues without a seek. */
 export function unreadable(assigned: AssignedPartition, thrown: unknown): BarnabasError {
   const cause = toBarnabasError(thrown);
   const { topic, partition, position } = assigned;

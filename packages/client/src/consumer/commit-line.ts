@@ -1,6 +1,6 @@
 /**
- * Sends a consumer's commits through one committer: its membership, or MemberOffsets without a member. MemberCommits
- * decides the order, as for every member, handles steps back, and gathers positions while a commit is in flight.
+ * Sends a consumer's commits through one committer: its membership, or MemberOffsets for a non-member. As for every
+ * member, MemberCommits orders the commits, handles rewinds, and coalesces positions while a commit is in flight.
  */
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
@@ -11,13 +11,13 @@ import type { CommitOutcome, FetchedOffset, OffsetOfMember } from '../group/grou
 import type { CommitOptions, PartitionToFetch } from '../group/member-offsets.js';
 import type { TopicPartition } from '../records.js';
 
-/** Commits and fetches offsets: a membership, or MemberOffsets for a consumer that is no member. */
+/** Commits and fetches offsets: a membership, or MemberOffsets for a consumer that is not a member. */
 export interface Committer {
   commit(offsets: readonly OffsetOfMember[], options?: CommitOptions): Promise<readonly CommitOutcome[]>;
   fetchOffsets(partitions: readonly PartitionToFetch[], timeoutMs?: number): Promise<readonly FetchedOffset[]>;
 }
 
-/** What is committed of: an assigned partition, or one that the application names. */
+/** The partition of a commit: an assigned one, or one that the application specifies. */
 export interface CommitTarget extends TopicPartition, Committable {
   readonly topicId: string | undefined;
 }
@@ -27,7 +27,7 @@ export interface CommitEntry {
   readonly position: Position;
 }
 
-/** A commit's own failure, which says more than that the time is over, comes at its end. */
+/** Extra time for the commit's own error to arrive, which is more informative than a timeout. */
 const GRACE_MS = 100;
 
 export class CommitLine {
@@ -40,7 +40,7 @@ export class CommitLine {
     this.#committer = committer;
   }
 
-  /** Resolves with what became of each, in order, within the time. */
+  /** Resolves within the timeout with the outcome of each entry, in order. */
   commit(entries: readonly CommitEntry[], timeoutMs: number): Promise<readonly CommitOutcome[]> {
     return new Promise((resolve) => {
       const outcomes = new Map<CommitEntry, CommitOutcome>();
@@ -69,7 +69,7 @@ export class CommitLine {
     });
   }
 
-  /** They are another's: nothing of them is sent any more. */
+  /** Drops the unsent commits of partitions that the consumer no longer owns. */
   forget(targets: readonly CommitTarget[], error: BarnabasError): void {
     for (const target of targets) this.#member.forget(target, error);
   }
@@ -93,7 +93,7 @@ export class CommitLine {
   }
 }
 
-/** On its way to the group. */
+/** Converts a planned commit item to the form that is sent to the group. */
 export function toOffsetOfMember({
   partition: target,
   position,

@@ -1,14 +1,14 @@
 /**
- * What a consumer commits: what is done with by itself every auto.commit.interval.ms, and what the application
- * asks for.
+ * A consumer's offset commits: automatic commits of processed records every auto.commit.interval.ms, and explicit
+ * commits by the application.
  *
  * Invariants:
- *   CO1  an automatic commit covers only what is done with: a record that was handed out is done when its
- *        reader has come back for the next, or its handler has returned. Kafka commits positions, and so perhaps a
- *        record whose handling has thrown. A `for await` loop cannot tell `break` from `throw`; either way it is not done
- *   CO2  a commit goes back only after a seek, or where the application names an offset below the last one
- *   CO3  a commit of where everything stands fails if what the application is at was taken away: it would be taken
- *        for committed
+ *   CO1  an automatic commit covers only processed records: those whose reader has requested the next record, or whose
+ *        handler has returned. Kafka commits positions, which may include a record whose processing threw. A
+ *        `for await` loop cannot distinguish `break` from `throw`, so in both cases the record is unprocessed
+ *   CO2  a commit moves backward only after a seek, or if the application specifies an offset below the last one
+ *   CO3  a commit of the current positions fails if a partition being processed was taken away, because the
+ *        application would otherwise assume that it was committed
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
@@ -25,33 +25,33 @@ import { CommitLine, toOffsetOfMember } from './commit-line.js';
 import type { CommitEntry, Committer, CommitTarget } from './commit-line.js';
 import { InterceptorChain } from './interceptor-chain.js';
 
-/** Told what became of an asynchronous commit: the error is undefined where it was done. */
+/** Receives the outcome of an asynchronous commit. The error is undefined on success. */
 export type OffsetCommitCallback = (error: BarnabasError | undefined, offsets: readonly OffsetAndMetadata[]) => void;
 
 export interface CommitsPorts {
-  /** Throws where there is no group id, or the membership is over. */
+  /** Throws if there is no group id or the membership has ended. */
   committer(): Committer;
-  /** The same for who only asks. */
+  /** Like `committer`, for only fetching offsets. */
   reader(): Committer;
   find(partition: TopicPartition): AssignedPartition | undefined;
-  /** All that is assigned. */
+  /** All assigned partitions. */
   partitions(): readonly AssignedPartition[];
-  /** What the application is at; it may have been taken away meanwhile. */
+  /** The partitions that the application is processing, which may since have been taken away. */
   inHand(): readonly AssignedPartition[];
-  /** What a commit without offsets covers of a partition. */
+  /** The partition's position for a commit without explicit offsets. */
   position(assigned: AssignedPartition): PartitionPosition;
 }
 
-/** What a transaction commits for a consumer. */
+/** The offsets that a transaction commits for a consumer. */
 export interface TransactionalCommit {
-  /** They go back where the transaction does not commit. */
+  /** The partitions that rewind if the transaction does not commit. */
   readonly partitions: readonly AssignedPartition[];
-  /** Rejects where the group refuses the offsets. */
+  /** Rejects if the group rejects the offsets. */
   readonly sent: Promise<void>;
 }
 
 interface Entry extends CommitEntry {
-  /** It was taken away. */
+  /** The partition was taken away. */
   readonly isGone: boolean;
 }
 
@@ -64,7 +64,7 @@ export class Commits {
   #isCommitting = false;
   readonly #open = new Set<Promise<void>>();
   readonly #lines = new WeakMap<Committer, CommitLine>();
-  /** What the application has committed of without having it, by name. */
+  /** Partitions that the application has committed without owning them, by name. */
   readonly #named = new Map<string, CommitTarget>();
 
   constructor(router: ClusterRouter, options: ResolvedConsumerOptions, ports: CommitsPorts) {
@@ -78,7 +78,7 @@ export class Commits {
     return this.#options.enableAutoCommit && this.#options.groupId !== '';
   }
 
-  /** Begins to commit by itself, if it is to. */
+  /** Starts automatic commits, if enabled. */
   start(): void {
     if (!this.isAutomatic || this.#timer !== undefined) return;
     this.#timer = this.#router.environment.timers.after(this.#options.autoCommitIntervalMs, () => {
@@ -93,12 +93,14 @@ export class Commits {
     this.#timer = undefined;
   }
 
-  /** Commits these, or where everything stands; rejects with what went wrong with the first that was refused. */
+  /**
+   * Commits the given offsets, or the current positions. Rejects with the first partition's error if any is rejected.
+   */
   async commit(offsets?: readonly OffsetToCommit[], timeoutMs?: number): Promise<void> {
     await this.#commit(offsets === undefined ? this.#positions() : offsets.map((one) => this.#given(one)), timeoutMs);
   }
 
-  /** Commits with a transaction: these, or where everything stands. */
+  /** Commits the given offsets, or the current positions, in a transaction. */
   commitWith(transaction: v1.OffsetTransaction, offsets?: readonly OffsetToCommit[]): TransactionalCommit {
     if (this.isAutomatic) {
       const why = 'this consumer also commits by itself, outside of the transaction: give it enableAutoCommit: false';
@@ -127,7 +129,7 @@ export class Commits {
     if (refused[0]?.error !== undefined) throw refusal(refused[0].error, refused);
   }
 
-  /** The same without waiting; behind what was asked for before. */
+  /** Like `commit`, but does not wait. It is ordered after earlier commits. */
   commitAsync(offsets?: readonly OffsetToCommit[], callback?: OffsetCommitCallback): void {
     const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#given(one));
     const told = entries.map(toOffset);
@@ -153,12 +155,15 @@ export class Commits {
     void open.finally(() => this.#open.delete(open));
   }
 
-  /** Resolves when no asynchronous commit is on its way. */
+  /** Resolves when no asynchronous commit is in flight. */
   async settled(): Promise<void> {
     await Promise.all(this.#open);
   }
 
-  /** Commits what is done with of these, if that is to happen by itself. Failures are logged: what follows cannot wait for them. */
+  /**
+   * Commits the processed offsets of these partitions if auto-commit is enabled. Errors are only logged, because the
+   * caller must proceed regardless.
+   */
   async commitDone(partitions: readonly AssignedPartition[], timeoutMs?: number, committer?: Committer): Promise<void> {
     if (!this.isAutomatic) return;
     const entries = partitions.map((assigned) => entryOf(assigned, doneOf(assigned))).filter(isNews);
@@ -169,12 +174,12 @@ export class Commits {
     }
   }
 
-  /** They are another's now: what is still to be committed of them is not. */
+  /** Drops the pending commits of partitions that the consumer no longer owns. */
   forget(partitions: readonly AssignedPartition[], committer: Committer): void {
     this.#lines.get(committer)?.forget(partitions, new BarnabasError('UNKNOWN_MEMBER_ID', TAKEN_AWAY));
   }
 
-  /** What the group has committed of each; undefined where it has nothing. */
+  /** Returns the group's committed offset for each partition, or undefined if it has none. */
   async committed(
     partitions: readonly TopicPartition[],
     timeoutMs = this.#options.defaultApiTimeoutMs,
@@ -256,7 +261,7 @@ function entryOf(assigned: AssignedPartition, position: Position): Entry {
   return { target: assigned, position, isGone: assigned.isGone };
 }
 
-/** With the metadata of the commit that stands there already, if one does. */
+/** Keeps the metadata of an existing commit at the same offset. */
 function doneOf({ done, progress: { committed } }: AssignedPartition): Position {
   return { ...done, metadata: committed?.offset === done.offset ? committed.metadata : '' };
 }

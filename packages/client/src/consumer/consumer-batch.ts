@@ -1,26 +1,25 @@
-/**
- * A record batch as a consumer hands it out: its header at once, its records when they are asked for.
- */
+/** A consumed record batch. The header is available immediately; the records are decoded on first access. */
 import { decodeRecords } from '@barnabas/protocol';
 import type { BatchHeader, CompressionType, TimestampType } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
 
-/** A record of a batch, which knows topic and partition. */
+/** A record in a batch. The topic and partition are properties of the batch. */
 export type BatchRecord = Omit<ConsumerRecord, 'topic' | 'partition'>;
 
 export interface ConsumerBatchParts {
   readonly topic: string;
   readonly partition: number;
   readonly header: BatchHeader;
-  /** The batch, from its first byte. */
+  /** The encoded batch, from its first byte. */
   readonly bytes: Buffer;
-  /** Records below it are left out. */
+  /** Records below this offset are omitted. */
   readonly fromOffset: number;
   readonly maxDecompressedBytes: number;
-  /** Gets the records before anybody else; undefined if there are no interceptors. */
+  /** Applied to the records before they are returned; undefined if there are no interceptors. */
   readonly intercept: ((records: readonly ConsumerRecord[]) => readonly ConsumerRecord[]) | undefined;
 }
 
+/** A consumed record batch, whose records are decoded on first access. */
 export class ConsumerBatch implements Iterable<BatchRecord> {
   readonly #parts: ConsumerBatchParts;
   #records: readonly BatchRecord[] | undefined;
@@ -37,7 +36,7 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.partition;
   }
 
-  /** Offset of the batch's first record, which may lie below the position asked for. */
+  /** The offset of the batch's first record, which may be below the requested position. */
   get baseOffset(): number {
     return this.#parts.header.baseOffset;
   }
@@ -46,7 +45,7 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.header.lastOffset;
   }
 
-  /** Where reading goes on after this batch. */
+  /** The offset at which reading continues after this batch. */
   get nextOffset(): number {
     return this.#parts.header.lastOffset + 1;
   }
@@ -59,7 +58,7 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.header.timestampType;
   }
 
-  /** Milliseconds since the Unix epoch; -1 where no record has a timestamp. */
+  /** Milliseconds since the Unix epoch; -1 if no record has a timestamp. */
   get maxTimestamp(): number {
     return this.#parts.header.maxTimestamp;
   }
@@ -68,19 +67,19 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.header.partitionLeaderEpoch;
   }
 
-  /** As stored, compressed perhaps, header included. */
+  /** The stored size, after any compression and including the header. */
   get sizeInBytes(): number {
     return this.#parts.header.sizeInBytes;
   }
 
-  /** As stored: to pass on without decoding. A view. */
+  /** A view of the stored bytes, for forwarding the batch without decoding it. */
   get bytes(): Buffer {
     return this.#parts.bytes;
   }
 
   /**
-   * The records from the position on; decoded the first time this is read. Keys and values are views.
-   * Throws CORRUPT_MESSAGE or INVALID_RECORD where the bytes are not what the header says.
+   * The records from the consumer's position onward, decoded on first access. Keys and values are views. Throws
+   * CORRUPT_MESSAGE or INVALID_RECORD if the bytes do not match the header.
    */
   get records(): readonly BatchRecord[] {
     this.#records ??= this.#decode();
@@ -91,14 +90,14 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.records[Symbol.iterator]();
   }
 
-  /** The same with the records below `offset` left out. */
+  /** Returns the same batch without the records below `offset`. */
   from(offset: number): ConsumerBatch {
     return new ConsumerBatch({ ...this.#parts, fromOffset: offset });
   }
 
   #decode(): readonly BatchRecord[] {
     const { topic, partition, bytes, fromOffset, maxDecompressedBytes, intercept } = this.#parts;
-    // The decoder makes keys and values as views of a Buffer, which are Buffers.
+    // The decoder returns keys and values as views of a Buffer, so they are Buffers too.
     const all = decodeRecords(bytes, 0, { maxDecompressedBytes }) as unknown as readonly BatchRecord[];
     const isWhole = fromOffset <= this.baseOffset;
     const records = isWhole ? all : all.filter(({ offset }) => offset >= fromOffset);

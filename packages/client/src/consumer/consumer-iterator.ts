@@ -1,16 +1,16 @@
 /**
- * Async iteration over a source that has things at once, or later. Written by hand: an async
- * generator costs several times as much for each record.
+ * An async iterator over a source whose items may be available immediately or later. It is implemented manually because
+ * an async generator costs several times as much per record.
  */
 
 export interface IterationSource<T> {
-  /** The next thing; undefined if there is none now. Throws what iteration must fail with. */
+  /** Returns the next item, or undefined if none is available. An exception fails the iteration. */
   take(): T | undefined;
-  /** Resolves when `take` may have something, with false when it never will again. */
+  /** Resolves when `take` may have an item, or with false if it never will again. */
   whenMore(): Promise<boolean>;
-  /** Whether the event loop should have its turn before the next thing; it gets it if so. */
+  /** Whether to yield to the event loop before the next item. If this returns true, the iterator does yield. */
   shouldYield(): boolean;
-  /** The iteration is over, for whatever reason. */
+  /** Called when the iteration ends for any reason. */
   release(): void;
 }
 
@@ -48,7 +48,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
     if (this.#isWaiting) throw new TypeError('next() was called before the last one had its answer');
     this.#isWaiting = true;
     try {
-      // With much buffered, iteration runs on microtasks alone, and nothing new would be read meanwhile.
+      // With a full buffer, iteration would run on microtasks alone and starve network reads.
       await new Promise<void>((resolve) => setImmediate(resolve));
       while (!this.#isOver) {
         const value = this.#source.take();

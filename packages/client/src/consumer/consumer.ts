@@ -1,9 +1,6 @@
 /**
- * A consumer: reads partitions that it is told to read (`assign`), or shares those of topics with the other
- * members of its group (`subscribe`), and hands records out by async iteration or to handlers.
- *
- * The face of it: positions are Reading's, membership is GroupConsumer's, commits are Commits', loops and handlers
- * are ApplicationLoop's business. A position is the offset after the last record that the application got.
+ * The consumer's public facade. Reading manages positions, GroupConsumer membership, Commits offset commits, and
+ * ApplicationLoop iterators and handlers. A position is the offset after the last record delivered to the application.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -35,24 +32,24 @@ import type { Start } from './start-positions.js';
 import { toSubscription } from './subscription.js';
 import type { RebalanceListener, SubscribedTopics } from './subscription.js';
 
-/** Who this consumer is in its group. */
+/** The consumer's identity in its group. */
 export interface ConsumerGroupMetadata {
   readonly groupId: string;
-  /** Empty while it is not a member. */
+  /** Empty while the consumer is not a member. */
   readonly memberId: string;
-  /** Kafka's generation id; -1 while it is not a member. */
+  /** Kafka's generation id; -1 while the consumer is not a member. */
   readonly memberEpoch: number;
   readonly groupInstanceId: string;
-  /** Which of the member's lives it is. */
+  /** The member's incarnation number, which increases each time it starts over. */
   readonly incarnation?: number;
 }
 
-/** Names are those of Kafka's metrics. */
+/** Consumer metrics, named after Kafka's. */
 export interface ConsumerMetrics {
-  /** Of the batches that were handed out, as they were fetched. */
+  /** Total size of the batches delivered to the application, as fetched. */
   readonly bytesConsumedTotal: number;
   readonly assignedPartitions: number;
-  /** The highest `currentLag` of what is assigned; undefined before any is known. */
+  /** The highest `currentLag` among the assigned partitions; undefined until one is known. */
   readonly recordsLagMax: number | undefined;
 }
 
@@ -61,25 +58,34 @@ export interface ConsumerParts {
   readonly onClosed?: () => void;
 }
 
-/** Kafka's default for close. */
+/** Kafka's default close timeout. */
 const CLOSE_TIMEOUT_MS = 30_000;
 
+/**
+ * Reads records from partitions that are assigned manually (`assign`) or by a consumer group (`subscribe`). Records are
+ * delivered through async iteration, `poll`, or the handlers of `run`.
+ *
+ * @example
+ * const consumer = client.consumer({ groupId: 'billing', autoOffsetReset: 'earliest' });
+ * consumer.subscribe('orders');
+ * for await (const record of consumer) console.log(record.offset, record.value?.toString());
+ */
 export class Consumer implements AsyncIterable<ConsumerRecord> {
   readonly #router: ClusterRouter;
   readonly #options: ResolvedConsumerOptions;
   readonly #reading: Reading;
   readonly #commits: Commits;
   readonly #group: GroupConsumer;
-  /** Commits without a member id: for partitions that the application assigns itself. */
+  /** Commits without a member id, for manually assigned partitions. */
   readonly #withoutMember: Committer;
   readonly #onClosed: () => void;
   readonly #loop: ApplicationLoop;
   #assignments = 0;
-  /** Until then listeners may still commit, though nothing more is read. */
+  /** Until this is set, rebalance listeners may still commit, although nothing more is read. */
   #hasLeft = false;
   #closing: Promise<void> | undefined;
 
-  /** Made by BarnabasClient.consumer. */
+  /** Use BarnabasClient.consumer to create a consumer. */
   constructor(router: ClusterRouter, given: ConsumerOptions = {}, { clientId = '', onClosed }: ConsumerParts = {}) {
     const options = resolveConsumerOptions(given);
     this.#router = router;
@@ -116,13 +122,13 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     };
   }
 
-  // --- what is read ---
+  // --- subscription and assignment ---
 
   /**
-   * Shares the partitions of these topics with the other members of the group, from when records are first
-   * asked for. Replaces the subscription before; where the group refuses it (INVALID_REGULAR_EXPRESSION), the loop or
-   * run that reads ends with the error, and the next one goes on with the subscription before. Needs a group id; not
-   * together with `assign`.
+   * Subscribes to topics, sharing their partitions with the other members of the group. The consumer joins when the
+   * application first requests records. Replaces the previous subscription. If the group rejects the new one
+   * (INVALID_REGULAR_EXPRESSION), the current loop or run fails with that error and the next one uses the previous
+   * subscription. Requires a group id, and cannot be combined with `assign`.
    */
   subscribe(topics: SubscribedTopics, listener: RebalanceListener = {}): void {
     this.#checkOpen();
@@ -132,13 +138,13 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#group.subscribe(toSubscription(topics, listener));
   }
 
-  /** What is subscribed to: names, or a pattern. */
+  /** Returns the subscribed topic names or pattern. */
   subscription(): { readonly topics: readonly string[]; readonly pattern: string } {
     const { topics, pattern } = this.#group.subscription;
     return { topics, pattern };
   }
 
-  /** Commits what is done with if that is to happen by itself, leaves the group, and reads nothing any more. */
+  /** Commits processed records if auto-commit is enabled, leaves the group and stops reading. */
   async unsubscribe(): Promise<void> {
     this.#checkOpen();
     if (this.#group.isSubscribed) await this.#group.leave(this.#options.defaultApiTimeoutMs);
@@ -146,9 +152,10 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   }
 
   /**
-   * Reads these partitions and no others. Resolves when their positions are known; until then what was
-   * assigned before goes on. One whose leader does not answer within a few seconds is begun when it does. Without a position a partition goes on where the group has committed, if there
-   * is a group. Rejects, and changes nothing, if one of them does not exist.
+   * Assigns partitions manually, replacing the previous assignment. Resolves when their positions are known; until then
+   * the previous assignment stays in effect. A partition whose leader does not respond within a few seconds starts once
+   * it does. A partition without a position resumes at the group's committed offset, if there is a group. Rejects
+   * without changing anything if a partition does not exist.
    */
   async assign(assignments: readonly Assignment[]): Promise<void> {
     this.#checkOpen();
@@ -164,7 +171,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
       return offset === undefined ? assignment : { ...assignment, position: { offset } };
     });
     const starts = await findStarts(this.#reading.lookup, wanted);
-    // A later call has the last word.
+    // A later call takes precedence.
     if (version !== this.#assignments || this.#loop.isClosed) return;
     this.#reading.replace(
       assignments.map((assignment, index) => {
@@ -182,12 +189,12 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     );
   }
 
-  /** What is assigned. */
+  /** Returns the currently assigned partitions. */
   assignment(): readonly TopicPartition[] {
     return this.#reading.partitions.map(({ topic, partition }) => ({ topic, partition }));
   }
 
-  /** Who this consumer is in its group. */
+  /** Returns the consumer's identity in its group. */
   groupMetadata(): ConsumerGroupMetadata {
     this.#checkGroup();
     const { groupId, groupInstanceId } = this.#options;
@@ -197,17 +204,17 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     return { groupId, memberId, memberEpoch, groupInstanceId, incarnation };
   }
 
-  /** Has the coordinator look at the group's assignment again. */
+  /** Asks the coordinator to recompute the group's assignment. */
   enforceRebalance(): void {
     this.#checkGroup();
     this.#group.membership?.enforceRebalance();
   }
 
   /**
-   * For members that need state for their partitions. Names all partitions that this one can work on now, its own and
-   * others: a partition that its owner has named stays there until the member that is to get it has named it too, with
-   * all others of the same number that come with it. All others come at once. Call it before records are first asked for,
-   * and again when there are more.
+   * Declares the partitions that this member is ready to process, for members that keep state per partition. List all
+   * of them, whether or not the member owns them. A partition that its owner has declared moves only after its new
+   * owner has declared it too, along with all partitions of the same number that move with it. Other partitions move
+   * immediately. Call this before first requesting records, and again whenever more partitions are ready.
    */
   takeOver(ready: readonly TopicPartition[]): void {
     this.#checkGroup();
@@ -216,7 +223,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
 
   // --- positions ---
 
-  /** The next record of the partition to be handed out is the first at or after `offset`. */
+  /** Sets the position, so that the next record delivered from the partition is the first at or after `offset`. */
   seek(partition: TopicPartition, offset: number): void {
     if (!Number.isSafeInteger(offset) || offset < 0) {
       throw new BarnabasError('INVALID_REQUEST', `an offset is a whole number from 0, not ${offset}`);
@@ -225,17 +232,17 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#reading.changed();
   }
 
-  /** To the first record there is; all assigned partitions if none are named. */
+  /** Seeks to the first available record of the given partitions, or of all assigned partitions. */
   seekToBeginning(partitions: readonly TopicPartition[] = this.assignment()): Promise<void> {
     return this.#seekTo(partitions, 'earliest');
   }
 
-  /** Behind the last record there is; all assigned partitions if none are named. */
+  /** Seeks past the last record of the given partitions, or of all assigned partitions. */
   seekToEnd(partitions: readonly TopicPartition[] = this.assignment()): Promise<void> {
     return this.#seekTo(partitions, 'latest');
   }
 
-  /** Offset of the next record that will be handed out. OFFSET_NOT_AVAILABLE while it is being looked up. */
+  /** Returns the offset of the next record to be delivered. Throws OFFSET_NOT_AVAILABLE while it is being looked up. */
   position(partition: TopicPartition): number {
     const { position } = this.#find(partition);
     if (position >= 0) return position;
@@ -245,7 +252,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     );
   }
 
-  /** Hands out and fetches nothing more of these partitions, until they are resumed or taken away. */
+  /** Stops fetching and delivering records from these partitions until they are resumed or revoked. */
   pause(partitions: readonly TopicPartition[]): void {
     for (const assigned of partitions.map((partition) => this.#find(partition))) assigned.pause();
     this.#reading.changed();
@@ -257,18 +264,18 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#reading.signal();
   }
 
-  /** What is paused. */
+  /** Returns the paused partitions. */
   paused(): readonly TopicPartition[] {
     return this.assignment().filter((partition) => this.#find(partition).isPaused);
   }
 
-  /** How many offsets the position is behind the end of the partition as last heard; undefined before anything was. */
+  /** Returns how many offsets the position is behind the last known end of the partition; undefined until known. */
   currentLag(partition: TopicPartition): number | undefined {
     const { endOffset, position } = this.#find(partition);
     return endOffset === undefined || position < 0 ? undefined : Math.max(0, endOffset - position);
   }
 
-  /** What this consumer has done so far, and how far behind it is. */
+  /** Returns the consumer's totals and current lag. */
   metrics(): ConsumerMetrics {
     const lags = this.assignment().map((partition) => this.currentLag(partition));
     const known = lags.filter((lag) => lag !== undefined);
@@ -279,23 +286,23 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     };
   }
 
-  /** The partitions of a topic and their leaders. */
+  /** Returns the partitions of a topic and their leaders. */
   async partitionsFor(topic: string): Promise<readonly PartitionMetadata[]> {
     const options = { timeoutMs: this.#options.defaultApiTimeoutMs, allowAutoTopicCreation: false };
     return (await this.#router.view.ensureTopic(topic, options)).partitions;
   }
 
-  /** The first offset that each partition has; they need not be assigned. */
+  /** Returns the first offset of each partition. The partitions need not be assigned. */
   beginningOffsets(partitions: readonly TopicPartition[]): Promise<readonly FoundOffset[]> {
     return this.#listOffsets(partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'earliest' })));
   }
 
-  /** The offset after the last record that may be read of each partition; they need not be assigned. */
+  /** Returns the offset after the last readable record of each partition. The partitions need not be assigned. */
   endOffsets(partitions: readonly TopicPartition[]): Promise<readonly FoundOffset[]> {
     return this.#listOffsets(partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' })));
   }
 
-  /** The first record at or after each time; undefined where there is none. */
+  /** Looks up the first record at or after each timestamp. An entry is undefined if there is no such record. */
   async offsetsForTimes(
     times: readonly (TopicPartition & { readonly timestamp: number })[],
   ): Promise<readonly (FoundOffset | undefined)[]> {
@@ -306,10 +313,10 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   // --- commits ---
 
   /**
-   * Commits these offsets, each the next one to read; without them the positions of everything assigned
-   * (Kafka's commitSync), or, while `run` is under way, what its handlers have finished. Tried again until it
-   * succeeds, fails for good or default.api.timeout.ms is over. UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH and
-   * STALE_MEMBER_EPOCH: the partitions are another's, who reads on from the last commit.
+   * Commits the given offsets, each of which is the next offset to read. Without offsets, commits the positions of all
+   * assigned partitions (Kafka's commitSync) or, during `run`, the records that its handlers have finished. Retries
+   * until it succeeds, fails permanently or default.api.timeout.ms expires. UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH and
+   * STALE_MEMBER_EPOCH mean that the partitions belong to another member, which resumes from the last commit.
    */
   async commit(offsets?: readonly OffsetToCommit[]): Promise<void> {
     this.#checkNotLeft();
@@ -317,7 +324,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     await this.#commits.commit(offsets);
   }
 
-  /** Commits with a producer's transaction; for Transaction.sendOffsets, which is to say how that ends. */
+  /** Commits offsets in a producer's transaction. Used by Transaction.sendOffsets, which must report the outcome. */
   commitWith(transaction: v1.OffsetTransaction, offsets?: readonly OffsetToCommit[]): TransactionPart {
     this.#checkNotLeft();
     this.#checkGroup();
@@ -334,14 +341,14 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     };
   }
 
-  /** The same without waiting. Commits are made in the order in which they are asked for. */
+  /** Like `commit`, but does not wait. Commits are applied in the order of the calls. */
   commitAsync(offsets?: readonly OffsetToCommit[], callback?: OffsetCommitCallback): void {
     this.#checkNotLeft();
     this.#checkGroup();
     this.#commits.commitAsync(offsets, callback);
   }
 
-  /** What the group has committed of each partition; undefined where it has nothing. */
+  /** Returns the group's committed offset for each partition, or undefined if it has none. */
   async committed(partitions: readonly TopicPartition[]): Promise<readonly (OffsetAndMetadata | undefined)[]> {
     this.#checkNotLeft();
     return this.#commits.committed(partitions);
@@ -350,53 +357,59 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   // --- reading ---
 
   /**
-   * Records as they come, for ever: ordered within each partition. A record is done, and may be committed by
-   * itself, when the loop comes back for the next. Leaving the loop keeps the place; a new loop goes on there.
-   * Ends when the consumer is closed; fails with what cannot be mended here (a batch that fails its CRC,
-   * OFFSET_OUT_OF_RANGE with auto.offset.reset none, which also tells that records that were read are gone; a
-   * membership that the coordinator refuses, which ends the subscription), and can be started again after a seek.
-   * Fails as well where nothing is subscribed to or assigned. One loop or run at a time.
+   * Yields records indefinitely, in order within each partition. A record counts as processed, and may be
+   * auto-committed, when the loop requests the next one. Exiting the loop keeps the position, and a new loop resumes
+   * there. The loop ends when the consumer is closed. Only one loop or run may be active at a time.
+   *
+   * The loop throws on errors that the consumer cannot recover from, and can be restarted after a seek. These include a
+   * batch that fails its CRC check, OFFSET_OUT_OF_RANGE with auto.offset.reset none (which is also how the loss of
+   * records already read is reported), and the coordinator rejecting the membership, which ends the subscription. It
+   * also throws if there is no subscription or assignment.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<ConsumerRecord> {
     return this.#loop.iterate(() => this.#reading.handOut.takeRecord());
   }
 
-  /** The same by record batches, whose records are decoded when they are asked for: the fastest way. */
+  /**
+   * Like iterating over the consumer, but yields record batches that are decoded lazily. This is the fastest way to
+   * read.
+   */
   batches(): AsyncIterableIterator<ConsumerBatch> {
     return this.#loop.iterate(() => this.#reading.handOut.takeBatch());
   }
 
   /**
-   * Kafka's poll, for programs that have a loop of their own: up to max.poll.records that are there, or come within
-   * the time; none if nothing does, or `wakeup` is called. They are done when `poll` is called again. Fails as loops do.
+   * Kafka's poll, for applications with their own loop. Returns up to max.poll.records records, waiting up to
+   * `timeoutMs` for some to arrive. Returns an empty array on timeout or after `wakeup`. The records count as processed
+   * at the next call to `poll`. Fails with the same errors as iteration.
    */
   poll(timeoutMs: number): Promise<readonly ConsumerRecord[]> {
     return this.#loop.poll(timeoutMs, this.#options.maxPollRecords);
   }
 
   /**
-   * Hands records or batches to a handler, several at a time if told so, in order within each partition or
-   * key. A record is done when its handler has resolved; commits cover what is done without a gap. Resolves
-   * when the consumer is closed or `signal` ends it; rejects with what a handler throws first, after the
-   * others have ended: a new run or loop goes on with the first record that was not done.
+   * Passes records or batches to a handler, optionally concurrently, in order within each partition or key. A record
+   * counts as processed when its handler resolves, and commits cover only the processed records up to the first gap.
+   * Resolves when the consumer is closed or `signal` is aborted. If a handler throws, rejects with the first error once
+   * the other handlers have finished; a new run or loop resumes at the first unprocessed record.
    */
   async run(given: RunOptions): Promise<void> {
     await this.#loop.run(resolveRunOptions(given));
   }
 
   /**
-   * Ends the loop or run that is under way, or else the next one, when it next asks for records: at once if it
-   * waits for them. What it was at is done then, and committed by `close`. Kafka's wakeup, without an exception:
-   * for signals of the system.
+   * Ends the current loop or run, or else the next one, when it next requests records, or immediately if it is waiting
+   * for them. The record in progress then counts as processed, and `close` commits it. Like Kafka's wakeup, but throws
+   * no exception. Intended for signal handlers.
    */
   wakeup(): void {
     this.#loop.wake();
   }
 
   /**
-   * Ends loops and runs, waits for handlers, commits what is done with if that is to happen by itself, and
-   * leaves the group; all within `timeoutMs`. Handlers that take longer are not waited for, and what they are at
-   * is not done. Not to be awaited by a handler of `run`, which it waits for.
+   * Ends loops and runs, waits for handlers, commits processed records if auto-commit is enabled, and leaves the group,
+   * all within `timeoutMs`. Handlers that take longer are abandoned, and their records count as unprocessed. Do not
+   * await this from a handler of `run`, because it waits for that handler.
    */
   close(timeoutMs: number = CLOSE_TIMEOUT_MS): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
@@ -420,7 +433,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#onClosed();
   }
 
-  /** Who waited for records of nothing would wait for ever. */
+  /** Without a subscription or assignment, a read would wait forever. */
   #checkSource(): void {
     if (this.#group.isSubscribed || this.#reading.partitions.length > 0) return;
     throw new BarnabasError(
@@ -435,7 +448,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     const assignments = targets.map(({ topic, partition }) => ({ topic, partition, position }));
     const starts = await findStarts(this.#reading.lookup, assignments);
     targets.forEach((assigned, index) => {
-      // A later seek has the last word.
+      // A later seek takes precedence.
       if (seeks[index]?.() !== true) return;
       const start = starts[index];
       if (isKnown(start)) assigned.seek(start);
@@ -449,7 +462,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     return listOffsets(this.#router, questions, { isolationLevel, timeoutMs: this.#options.defaultApiTimeoutMs });
   }
 
-  /** Where the group stands in those that have no position. */
+  /** Fetches the group's committed offsets for the assignments that have no position. */
   async #committedOf(assignments: readonly Assignment[]): Promise<readonly (OffsetAndMetadata | undefined)[]> {
     const asked = assignments.filter(({ position }) => position === undefined);
     if (this.#options.groupId === '' || asked.length === 0) return [];

@@ -1,19 +1,19 @@
 /**
- * A consumer's membership: joins when the application first asks for records, takes what it is assigned,
- * gives up what is revoked after what is being worked on is done and committed, and leaves when the
- * application does not come back.
+ * A consumer's group membership. Joins when the application first requests records, and starts assigned partitions.
+ * Releases revoked partitions after their work in progress is finished and committed. Leaves if the application stops
+ * polling.
  *
- * Owns: the subscription, the membership, the order of rebalance callbacks. Does not own: reading, commits.
+ * Owns the subscription, the membership and the order of rebalance callbacks, but not reading or commits.
  *
  * Invariants:
- *   GC1  from the turn in which a partition is revoked or lost nothing more of it is handed out
- *   GC2  callbacks come one after another, in the order of what they tell of, and nothing of a partition is
- *        handed out before its onAssigned has ended
- *   GC3  a revoked partition is released after its onRevoked has ended and its commit, or at the end of the grace
- *   GC4  after its process has stood still for a session no batch is handed out before the coordinator has said that
- *        the partitions are this member's still: what was fetched ahead may be another's by now
- *   GC5  an error that a callback throws goes to the application's next read, and stops nothing else: partitions are
- *        begun and committed as if the callback had not failed
+ *   GC1  from the event loop turn in which a partition is revoked or lost, none of its records are delivered
+ *   GC2  callbacks run one at a time, in event order, and a partition's records are not delivered until its
+ *        onAssigned has finished
+ *   GC3  a revoked partition is released after its onRevoked and its commit, or when the grace period ends
+ *   GC4  after the process has stalled for a session timeout, no batch is delivered until the coordinator confirms the
+ *        assignment, because prefetched data may now belong to another member
+ *   GC5  an error thrown by a callback fails the application's next read and nothing else: partitions are started and
+ *        committed as if the callback had succeeded
  */
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
@@ -40,15 +40,15 @@ export interface GroupConsumerParts {
   readonly activity: () => Activity;
 }
 
-/** How long a consumer whose application is late tries to commit, and to leave. */
+/** How long a consumer that exceeded max.poll.interval.ms tries to commit, and then to leave. */
 const LATE_LEAVING_MS = 10_000;
 
-/** The most that is kept for the coordinator. */
+/** The maximum part of a timeout that is reserved for the coordinator. */
 const LAST_WORDS_MS = 5_000;
 
 /**
- * The part of a timeout that the application's own code may take, where the coordinator must hear of its end
- * afterwards: if it does not, no other member gets the partitions before the session times out.
+ * Returns the part of a timeout that application code may use if the coordinator must be notified afterwards. Without
+ * that notification, no other member gets the partitions until the session times out.
  */
 export function forApplication(timeoutMs: number): number {
   return timeoutMs - Math.min(LAST_WORDS_MS, timeoutMs / 4);
@@ -61,7 +61,7 @@ export class GroupConsumer {
   #subscription: Subscription = NO_SUBSCRIPTION;
   #ready: readonly TopicPartition[] | undefined;
   #membership: Membership | undefined;
-  /** The end of the last callback. */
+  /** Resolves when the last queued callback has finished. */
   #callbacks: Promise<void> = Promise.resolve();
   #leaving: Promise<void> = Promise.resolve();
 
@@ -85,7 +85,7 @@ export class GroupConsumer {
     return this.#subscription !== NO_SUBSCRIPTION;
   }
 
-  /** In place of the subscription before. The group is joined when records are asked for. */
+  /** Replaces the subscription. The group is joined when records are requested. */
   subscribe(subscription: Subscription): void {
     this.#subscription = subscription;
     this.#membership?.subscribe(subscription.topics, subscription.pattern);
@@ -97,7 +97,7 @@ export class GroupConsumer {
     this.#membership?.enforceRebalance();
   }
 
-  /** The application asks for records: joins, if it has not or has left for being late. */
+  /** Called when the application requests records. Joins if it has not joined yet, or left after a poll timeout. */
   onPoll(): void {
     if (this.#membership !== undefined || !this.isSubscribed) return;
     const { router, options, clientId, reading } = this.#parts;
@@ -123,7 +123,7 @@ export class GroupConsumer {
         onRevoked: (partitions, graceMs) => this.#onRevoked(membership, partitions, graceMs),
         onLost: (_, error) => this.#onLost(membership, error),
         onRefused: (error, { topics, pattern }) => {
-          // It is leaving, or has left, and subscribes to nothing or to something else by now.
+          // The member is leaving or has left, and the subscription has since been cleared or replaced.
           if (this.#membership !== membership || !this.isSubscribed) return;
           this.#subscription = { ...this.#subscription, topics, pattern };
           reading.fail(error);
@@ -134,13 +134,13 @@ export class GroupConsumer {
     this.#membership = membership;
     this.#clock.start();
     this.#missing.start();
-    // One that has just left for being late may still be saying so.
+    // A membership that just exceeded the poll interval may still be leaving.
     void this.#leaving.then(() => {
       if (this.#membership === membership) membership.start();
     });
   }
 
-  /** Gives everything up in good order and leaves, within the time. */
+  /** Releases all partitions gracefully and leaves the group, within the timeout. */
   async leave(timeoutMs: number): Promise<void> {
     const { reading, commits, router } = this.#parts;
     const deadlineMs = this.#now() + timeoutMs;
@@ -165,7 +165,7 @@ export class GroupConsumer {
     await this.#leaving;
   }
 
-  // --- what the membership tells ---
+  // --- membership events ---
 
   #onAssigned(
     membership: Membership,
@@ -191,7 +191,7 @@ export class GroupConsumer {
     for (const assigned of revoked) assigned.giveUp();
     reading.changed();
     const deadlineMs = this.#now() + graceMs;
-    // Partitions whose records are not done by then are removed all the same; their signal tells the handlers.
+    // Partitions still being processed at the deadline are removed anyway. Their signal notifies the handlers.
     const remove = (): void => {
       reading.remove(revoked);
       commits.forget(revoked, membership);
@@ -234,18 +234,18 @@ export class GroupConsumer {
     const lost = reading.partitions;
     reading.remove(lost);
     this.#tellLost(lost);
-    // Joining again for the next read would only fail again: the application must subscribe again.
+    // Rejoining on the next read would fail the same way, so the application must subscribe again.
     this.#subscription = NO_SUBSCRIPTION;
     reading.fail(error);
   }
 
-  /** As in Kafka: a listener that does not tell the two apart hears of a revocation. */
+  /** As in Kafka, a listener without onLost receives onRevoked. */
   #tellLost(lost: readonly AssignedPartition[]): void {
     const listener = this.#listener;
     this.#enqueue(() => this.#tell(listener.onLost ?? listener.onRevoked, lost, listener));
   }
 
-  // --- an application that does not come back ---
+  // --- max.poll.interval.ms exceeded ---
 
   #onLate(): void {
     const { reading, commits, options, router } = this.#parts;
@@ -263,12 +263,12 @@ export class GroupConsumer {
     const partitions = reading.partitions;
     for (const assigned of partitions) assigned.giveUp();
     this.#membership = undefined;
-    // What is done is still its own to commit, for as long as it has not left.
+    // The member can still commit its processed records until it has left.
     const committing = commits.commitDone(partitions, LATE_LEAVING_MS, membership);
     reading.remove(partitions);
     this.#leaving = committing.then(() => membership.leave(LATE_LEAVING_MS));
     this.#tellLost(partitions);
-    // One handler is late; a run that has room for others asks for more at once.
+    // Only one handler may be late. A run with spare capacity requests more records immediately.
     reading.signal();
   }
 
@@ -278,12 +278,12 @@ export class GroupConsumer {
     return this.#subscription.listener;
   }
 
-  /** Runs `task` behind what came before. */
+  /** Runs `task` after the previously queued ones. */
   #enqueue(task: () => Promise<void>): void {
     this.#callbacks = this.#callbacks.then(task);
   }
 
-  /** Resolves when the listener has dealt with it, also where it throws. */
+  /** Resolves when the callback has finished, even if it throws. */
   async #tell(
     callback: RebalanceListener['onAssigned'],
     partitions: readonly AssignedPartition[],
@@ -294,14 +294,14 @@ export class GroupConsumer {
       await callback?.call(listener, partitions.map(toGiven));
     } catch (thrown) {
       const error = listenerThrew(thrown);
-      // It has asked something of a partition that was lost meanwhile, of which it hears next: no fault of its own.
+      // The listener used a partition that was lost in the meantime. That is not its fault, and it is notified next.
       const isLate = error.errorName === 'INVALID_REQUEST' && partitions.some(({ isGone }) => isGone);
       if (isLate) this.#parts.router.environment.logger.debug('a rebalance was over before its listener', { error });
       else this.#parts.reading.fail(error);
     }
   }
 
-  /** Until the application works on none of their records, or the grace is over. */
+  /** Waits until none of the partitions' records are being processed, or the grace period ends. */
   async #whenIdle(partitions: readonly AssignedPartition[], deadlineMs: number): Promise<void> {
     const { timers } = this.#parts.router.environment;
     const idle = Promise.all(partitions.map((assigned) => assigned.whenIdle()));
@@ -327,7 +327,7 @@ function toAssigned(
   const assigned = new AssignedPartition(partition, offset, leaderEpoch, partition.topicId);
   assigned.progress.begin(offset < 0 ? undefined : { offset, leaderEpoch, metadata });
   assigned.startRefused = error;
-  // To the group, records of the new topic are the next ones: as where retention has deleted those it had come to.
+  // For the group, the new topic's records come next, just as when retention has deleted those at its position.
   if (recreated && !isResetChosen) assigned.beginning = 'earliest';
   assigned.progress.rewindsBefore = error === undefined ? committed?.rewinds : undefined;
   return assigned;

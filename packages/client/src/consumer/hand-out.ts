@@ -1,13 +1,13 @@
 /**
- * What a consumer hands out: one thing after the other, records of a batch that has been begun or whole batches,
- * and what is in hand of it. Positions move as things are handed out.
+ * Delivers records or whole batches one at a time, advances positions, and tracks the delivered records that are not
+ * yet processed ("in hand").
  *
  * Invariants:
- *   HO1  the records taken last are in hand, and their partition worked on, until the application asks for more: only
- *        then are they done. An application that stops without asking has not said that they are
- *   HO2  a batch that was begun goes on where it was left, also by the other way of taking things, unless its
- *        partition has been moved or paused meanwhile
- * Does not own: which partition's turn it is (the source of the batches decides).
+ *   HO1  the most recently delivered records stay in hand, and their partition busy, until the application requests
+ *        more. Only then are they processed; an application that stops without another request has not confirmed them
+ *   HO2  a partly delivered batch resumes where it stopped, even after a switch between records and batches, unless
+ *        its partition was repositioned or paused in the meantime
+ * The source of the batches decides which partition is next.
  */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
@@ -16,13 +16,13 @@ import { unreadable } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
 
-/** A batch and whose it is. */
+/** A batch and its partition. */
 export type AssignedBatch = NextItem & { readonly kind: 'batch' };
 
-/** The next batch, of a partition that is ready; throws what reading fails with. */
+/** Returns the next batch of a ready partition. Throws read errors. */
 export type NextBatch = (isReady?: (assigned: AssignedPartition) => boolean) => AssignedBatch | undefined;
 
-/** A batch being handed out record by record. */
+/** A batch being delivered record by record. */
 interface Current {
   readonly assigned: AssignedPartition;
   readonly generation: number;
@@ -34,11 +34,11 @@ interface Current {
 export class HandOut {
   readonly #nextBatch: NextBatch;
   #current: Current | undefined;
-  /** What was handed out last, until the next thing is asked for. */
+  /** The partition of the last delivery, until the next request. */
   #inHand: AssignedPartition | undefined;
-  /** Where records of several partitions were taken together: the others. */
+  /** The other partitions, if the last delivery spanned several. */
   #alsoInHand: AssignedPartition[] = [];
-  /** What went wrong behind records that have been handed out. */
+  /** An error that occurred after the delivered records, to be thrown next. */
   #failure: Error | undefined;
   #isWorking = false;
 
@@ -46,18 +46,21 @@ export class HandOut {
     this.#nextBatch = nextBatch;
   }
 
-  /** What was handed out last, and is not known to be done. */
+  /** The partitions of the last delivery that are not known to be processed. */
   get inHand(): readonly AssignedPartition[] {
     return this.#inHand === undefined ? [] : [this.#inHand, ...this.#alsoInHand];
   }
 
-  /** The next record. What was taken before is done. */
+  /** Marks the previous delivery as processed and returns the next record. */
   takeRecord(): ConsumerRecord | undefined {
     this.settle();
     return this.#nextRecord();
   }
 
-  /** Up to so many records, all of which are in hand until more are asked for. What was taken before is done. */
+  /**
+   * Marks the previous delivery as processed and returns up to `max` records, which stay in hand until the next
+   * request.
+   */
   takeRecords(max: number): readonly ConsumerRecord[] {
     this.settle();
     const failure = this.#failure;
@@ -94,7 +97,7 @@ export class HandOut {
     }
   }
 
-  /** The next batch, or what is left of one. What was taken before is done. */
+  /** Marks the previous delivery as processed and returns the next batch, or the remainder of the current one. */
   takeBatch(): ConsumerBatch | undefined {
     this.settle();
     const begun = this.#liveCurrent();
@@ -112,7 +115,7 @@ export class HandOut {
     return item.batch;
   }
 
-  /** The next batch of a partition that is ready, for a handler run, which itself keeps account of what is done. */
+  /** Returns the next batch of a ready partition for a handler run, which tracks completion itself. */
   takeReady(isReady: (assigned: AssignedPartition) => boolean): AssignedBatch | undefined {
     this.settle();
     const begun = this.#liveCurrent();
@@ -125,20 +128,20 @@ export class HandOut {
     return this.#nextBatch((assigned) => assigned !== this.#current?.assigned && isReady(assigned));
   }
 
-  /** The application has stopped reading. Whether its last records were done is not known before it asks for more. */
+  /** The application has stopped reading. Its last records stay unconfirmed until it requests more. */
   stopWorking(): void {
     if (this.#isWorking) for (const assigned of this.inHand) assigned.end();
     this.#isWorking = false;
   }
 
-  /** Forgets the records in hand, without a word on whether they were done. */
+  /** Forgets the records in hand without marking them as processed. */
   forget(): void {
     this.stopWorking();
     this.#inHand = undefined;
     this.#alsoInHand = [];
   }
 
-  /** The application has asked for more: the records that it took last are done. */
+  /** Marks the last delivery as processed, because the application has requested more. */
   settle(): void {
     const assigned = this.#inHand;
     if (assigned === undefined) return;

@@ -1,15 +1,15 @@
 /**
- * Records or batches to handlers, several at a time, in order within each partition or key. Offsets advance
- * over what is done: the low watermark of each partition.
+ * Dispatches records or batches to concurrent handlers, in order within each partition or key. Each partition's
+ * processed offset is the low watermark of its finished work.
  *
  * Invariants:
- *   HR1  at most `concurrency` handlers run; of one queue at most one
- *   HR2  a batch is taken of a partition only when little of it waits, so that memory stays bounded and no
- *        slow partition keeps the others waiting
- *   HR3  nothing of a partition is begun after it was revoked or lost
- *   HR4  when a run is over, each partition goes on where the first thing is that was not done
- *   HR5  a run that has room for another handler counts as an application that polls (max.poll.interval.ms): a handler
- *        that never ends holds its own place, and nothing else once its partition is gone
+ *   HR1  at most `concurrency` handlers run, and at most one per queue
+ *   HR2  a partition's next batch is taken only when few of its tasks are queued, which bounds memory and keeps a slow
+ *        partition from blocking the others
+ *   HR3  no task of a partition starts after the partition is revoked or lost
+ *   HR4  after a run, each partition resumes at its first unfinished task
+ *   HR5  a run with capacity for another handler counts as polling (max.poll.interval.ms): once its partition is gone,
+ *        a handler that never finishes blocks only its own slot
  */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
@@ -27,22 +27,22 @@ import type { ResolvedRunOptions } from './run-options.js';
 export interface HandlerRunParts {
   readonly reading: Reading;
   readonly options: ResolvedRunOptions;
-  /** There is room for more. */
+  /** Called when there is capacity for more records. */
   readonly onPoll: () => void;
-  /** There is nothing for it now; throws where there never will be. */
+  /** Called when no records are available. Throws if none ever will be. */
   readonly onNothing: () => void;
 }
 
-/** Things begun before the event loop has its turn. */
+/** The number of tasks started before yielding to the event loop. */
 const YIELD_AFTER = 1_000;
 
 export class HandlerRun {
   readonly #parts: HandlerRunParts;
   readonly #works = new Map<AssignedPartition, PartitionWork>();
   #ready: Queue[] = [];
-  /** Of partitions that are paused. */
+  /** The queues of paused partitions. */
   #held: Queue[] = [];
-  /** What runs, by ids in the order in which it began, and whose it is. */
+  /** The partition of each running task, by task id in start order. */
   readonly #running = new Map<number, AssignedPartition>();
   #ids = 0;
   #sinceYield = 0;
@@ -56,19 +56,22 @@ export class HandlerRun {
     this.#parts = parts;
   }
 
-  /** As late as its oldest handler; one whose partition is gone counts only where there is no room beside it. */
+  /** A run is as late as its oldest handler. A handler whose partition is gone counts only if no slot is free. */
   get activity(): Activity {
     for (const [id, { isGone }] of this.#running) if (!isGone) return { turn: id, isWaiting: false };
     return { turn: -1, isWaiting: this.#running.size < this.#parts.options.concurrency };
   }
 
-  /** Resolves when stopped and everything begun is over, or abandoned; rejects with what the first handler that failed threw. */
+  /**
+   * Resolves once the run is stopped and its handlers have finished or are abandoned. Rejects with the first handler
+   * error.
+   */
   run(): Promise<void> {
     this.#whenDone ??= this.#run();
     return this.#whenDone;
   }
 
-  /** Begins nothing more. */
+  /** Stops starting new tasks. */
   stop(): void {
     this.#isOver = true;
     this.#parts.reading.signal();
@@ -96,7 +99,7 @@ export class HandlerRun {
     if (this.#hasFailed) throw this.#failure;
   }
 
-  /** More is at hand than may be begun before others have their turn. */
+  /** Whether enough work has been started that the run must yield to the event loop. */
   #mayYield(): boolean {
     const isDue = this.#sinceYield >= YIELD_AFTER || this.#parts.reading.shouldYield();
     if (isDue) this.#sinceYield = 0;
@@ -161,7 +164,7 @@ export class HandlerRun {
     return key === null ? undefined : `=${key.toString('latin1')}`;
   }
 
-  /** A queue that has just got its first thing to do waits for its turn. */
+  /** Schedules a queue that has just received its first task. */
   #push(queue: Queue): void {
     if (!queue.isRunning && queue.tasks.length === 1) this.#ready.push(queue);
   }
@@ -191,12 +194,12 @@ export class HandlerRun {
     this.#sinceYield++;
     let isDone = false;
     try {
-      // The handler never runs inside the call that brought the record.
+      // Never run the handler synchronously inside the call that delivered the record.
       await Promise.resolve();
       await task.handle();
       isDone = true;
     } catch (error) {
-      // A handler may fail once its partition has gone to another member.
+      // Ignore a handler's error if its partition has moved to another member.
       if (!work.assigned.isGone) this.#fail(error);
     }
     this.#running.delete(id);
@@ -211,7 +214,7 @@ export class HandlerRun {
     this.#isOver = true;
   }
 
-  /** Moves partitions back to the first record not done, so that the next read gets it again. */
+  /** Rewinds partitions to their first unprocessed record, so that the next read delivers it again. */
   #giveBack(): void {
     for (const { assigned, isStale, low } of this.#works.values()) {
       if (!isStale && low !== undefined) assigned.moveTo(low);

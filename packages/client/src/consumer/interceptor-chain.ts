@@ -1,4 +1,4 @@
-/** The interceptors of a consumer, one after another. One that throws is logged and passed over. */
+/** Runs a consumer's interceptors in order. If one throws, the error is logged and the interceptor is skipped. */
 import type { Logger } from '@barnabas/common';
 import type { OffsetAndMetadata } from '../group/group-types.js';
 import type { ConsumerInterceptor } from '../interceptors.js';

@@ -1,4 +1,4 @@
-/** The records of one key, page by page from the leader of its partition: ReadKey. */
+/** Reads the records of one key from the partition's leader, one ReadKey page at a time. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { existingTopic } from '../cluster/existing-topic.js';
@@ -7,17 +7,20 @@ import { partitionForKey } from '../producer/murmur2.js';
 import type { ConsumerRecord, RecordBytes } from '../records.js';
 
 export interface HistoryOptions {
-  /** Default: where the key belongs by Kafka's default partitioner. */
+  /** The partition to read. Defaults to the key's partition under Kafka's default partitioner. */
   readonly partition?: number;
-  /** First offset wanted. Default 0: from the oldest record that there is. */
+  /** The first offset to return. Defaults to 0, which starts at the oldest available record. */
   readonly from?: number;
-  /** Default read_committed: what a service decides by is decided itself. */
+  /** Defaults to read_committed, so that decisions are based only on committed records. */
   readonly isolationLevel?: 'read_committed' | 'read_uncommitted';
-  /** For each page. ms, default 30,000. If it is set, a missing topic is waited for as long; otherwise for 5,000 ms. */
+  /**
+   * Timeout for each page. ms, default 30,000. If set, it also limits the wait for a missing topic, which is otherwise
+   * 5,000 ms.
+   */
   readonly timeoutMs?: number;
 }
 
-/** Ends at the records that are there when it gets to the end. */
+/** Ends when it catches up with the end of the log. */
 export async function* keyHistory(
   router: ClusterRouter,
   topic: string,

@@ -1,4 +1,4 @@
-/** Offsets by end, by time or at an offset, from each partition's leader: for consumers and admin alike. */
+/** Looks up offsets at each partition's leader, by log end, timestamp or offset. Used by consumers and admin. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
@@ -6,15 +6,15 @@ import { partitionName } from '../records.js';
 import type { OffsetAndTimestamp, TopicPartition } from '../records.js';
 
 /**
- * Where a log with a remote store parts: the first offset on the leader's disk (KIP-405), the last one that the remote
- * store has (KIP-1005), and the first that it has yet to get (KIP-1023). Without a remote store the first is `earliest`,
- * and the others are -1.
+ * Tiered storage boundaries: the first offset on the leader's disk (KIP-405), the last offset in remote storage
+ * (KIP-1005), and the first offset not yet uploaded (KIP-1023). Without tiered storage, the first equals `earliest` and
+ * the others are -1.
  */
 export type RemoteOffsetSpec = 'earliest-local' | 'latest-tiered' | 'earliest-pending-upload';
 
 /**
- * Which offset: an end, the record with the greatest timestamp (KIP-734), or the first record at or after
- * a time or an offset.
+ * The offset to look up: either end of the log, the record with the highest timestamp (KIP-734), or the first record at
+ * or after a timestamp or offset.
  */
 export type OffsetSpec =
   | 'earliest'
@@ -25,14 +25,14 @@ export type OffsetSpec =
   | { readonly atOffset: number };
 
 export interface OffsetQuestion extends TopicPartition {
-  /** Of the topic that is meant; absent: the one that has the name. */
+  /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
   readonly spec: OffsetSpec;
   /** With `latest`: a consumer's next offset, for which the result reports `lag`. */
   readonly lagFrom?: number | undefined;
 }
 
-/** The offset is -1 where no record matches. */
+/** The result of an offset lookup. The offset is -1 if no record matches. */
 export interface FoundOffset extends TopicPartition, OffsetAndTimestamp {
   /** Records from `lagFrom` to the offset, without transaction markers and aborted records. Older brokers omit it. */
   readonly lag?: number;
@@ -43,7 +43,7 @@ export interface ListOffsetsOptions {
   readonly timeoutMs: number;
 }
 
-/** In the order of the questions. Rejects with the first failure. */
+/** Looks up offsets and returns them in request order. Rejects with the first error. */
 export async function listOffsets(
   router: ClusterRouter,
   questions: readonly OffsetQuestion[],
@@ -55,7 +55,7 @@ export async function listOffsets(
   });
 }
 
-/** The same, with failures in their places. */
+/** Like `listOffsets`, but returns each error in place of its result. */
 export async function listEachOffset(
   router: ClusterRouter,
   questions: readonly OffsetQuestion[],
@@ -79,7 +79,7 @@ export async function listEachOffset(
   });
 }
 
-/** On the wire, what is no number would ask for the first record there is. */
+/** On the wire, an invalid number would request the first available record. */
 function check({ topic, partition, spec }: OffsetQuestion): void {
   if (typeof spec !== 'object') return;
   const value = 'atOffset' in spec ? spec.atOffset : spec.timestamp;

@@ -1,6 +1,6 @@
 /**
- * Tells of topics that a member of a group subscribes to and that do not exist: the group has nothing to assign then, and
- * the member would wait without a word.
+ * Warns about subscribed topics that do not exist. The group has nothing to assign for them, so the member would
+ * otherwise wait silently.
  */
 import type { Timer } from '@barnabas/common';
 import { ERRORS, v1 } from '@barnabas/protocol';
@@ -12,7 +12,7 @@ const NEXT_LOOK_MS = 60_000;
 const ANSWER_MS = 5_000;
 
 export class MissingTopics {
-  /** Topics that have been there once: of their deletion others tell. */
+  /** Topics that have existed at some point. Their deletion is reported elsewhere. */
   readonly #seen = new Set<string>();
   #timer: Timer | undefined;
 
@@ -50,7 +50,7 @@ export class MissingTopics {
       .callAnyNode((channel, call) => channel.client(v1.MetadataServiceDefinition).getMetadata(request, call), {
         timeoutMs: ANSWER_MS,
       })
-      // A cluster that does not answer is told of elsewhere.
+      // An unresponsive cluster is reported elsewhere.
       .catch(() => undefined);
     for (const { name, error } of answer?.topics ?? []) {
       if (error === undefined) this.#seen.add(name);

@@ -1,4 +1,4 @@
-/** Where a consumer goes that has no position, or one outside of the log (auto.offset.reset, KIP-1106). Pure. */
+/** Pure logic of auto.offset.reset (KIP-1106): where to start if there is no position, or it is out of range. */
 import { resetDurationOf } from '@barnabas/protocol';
 import type { Position } from '../records.js';
 
@@ -9,7 +9,7 @@ export function isOffsetReset(value: unknown): value is OffsetReset {
   return typeof value === 'string' && resetDurationOf(value) !== undefined;
 }
 
-/** Undefined with `none`. */
+/** Returns undefined for `none`. */
 export function resetPosition(reset: OffsetReset, nowMs: number): Position | undefined {
   if (reset === 'none') return undefined;
   if (reset === 'earliest' || reset === 'latest') return reset;

@@ -1,11 +1,10 @@
 /**
- * What of a partition is done where things end in another order than they began: the low watermark of
- * everything handed out. Invariant: nothing at or above `low` that was added counts as done before all
- * below it is.
+ * Tracks the low watermark of a partition's delivered work, which may finish out of order. Invariant: no entry at or
+ * above `low` counts as processed until all entries below it are.
  */
 import type { PartitionPosition } from './assigned-partition.js';
 
-/** Something handed out, which begins at a position. */
+/** A delivered unit of work and its start position. */
 export interface Tracked {
   readonly start: PartitionPosition;
   isDone: boolean;
@@ -15,7 +14,7 @@ export class OffsetTracker {
   #entries: Tracked[] = [];
   #head = 0;
 
-  /** In offset order. */
+  /** Entries must be added in offset order. */
   add(start: PartitionPosition): Tracked {
     const entry = { start, isDone: false };
     this.#entries.push(entry);
@@ -30,7 +29,7 @@ export class OffsetTracker {
     this.#head = 0;
   }
 
-  /** Everything below is done; undefined where all is. */
+  /** The position below which everything is processed; undefined if everything is. */
   get low(): PartitionPosition | undefined {
     return this.#entries[this.#head]?.start;
   }

@@ -1,6 +1,6 @@
 /**
- * What handlers have to do for one partition: queues, in each of which one thing is handled at a time, and how
- * much of the partition is done. A partition is one queue, or each key is one; records without a key wait for no other.
+ * The handler work for one partition: its task queues and its processed offset. Each queue runs one task at a time.
+ * There is one queue for the partition, or one per key; a record without a key then waits for no other.
  */
 import type { AssignedPartition, PartitionPosition } from './assigned-partition.js';
 import { OffsetTracker } from './offset-tracker.js';
@@ -19,7 +19,7 @@ export interface Queue {
   isRunning: boolean;
 }
 
-/** The queue of a partition whose records are handled in their order. */
+/** The name of the single queue of a partition that is processed in order. */
 export const WHOLE_PARTITION = '';
 
 export class PartitionWork {
@@ -27,7 +27,7 @@ export class PartitionWork {
   readonly #queues = new Map<string, Queue>();
   readonly #tracker = new OffsetTracker();
   #unnamed = 0;
-  /** Handed out and not begun. */
+  /** The number of tasks not yet started. */
   queued = 0;
   running = 0;
 
@@ -35,17 +35,17 @@ export class PartitionWork {
     this.era = assigned.era;
   }
 
-  /** Nothing of it is to be begun any more: it was revoked, lost, or sought away from. */
+  /** No more tasks may start, because the partition was revoked, lost or repositioned. */
   get isStale(): boolean {
     return this.assigned.isSuspended || this.assigned.era !== this.era;
   }
 
-  /** Where to go on if nothing more is begun; undefined where all is done. */
+  /** Where to resume if no more tasks start; undefined if everything is processed. */
   get low(): PartitionPosition | undefined {
     return this.#tracker.low;
   }
 
-  /** Adds what begins at `start`; returns its queue. Undefined for a queue of its own. */
+  /** Adds a task that begins at `start`, and returns its queue. A task without a queue name gets its own queue. */
   add(start: PartitionPosition, name: string | undefined, handle: Task['handle']): Queue {
     const queue = this.#queue(name ?? `#${this.#unnamed++}`);
     queue.tasks.push({ queue, tracked: this.#tracker.add(start), handle });
@@ -54,7 +54,7 @@ export class PartitionWork {
     return queue;
   }
 
-  /** The next thing of a queue to be begun. */
+  /** Starts the queue's next task. */
   begin(queue: Queue): Task | undefined {
     const task = queue.tasks.shift();
     if (task === undefined) return undefined;
@@ -65,7 +65,7 @@ export class PartitionWork {
     return task;
   }
 
-  /** A thing is over. One that has failed is not done. */
+  /** Ends a task. A failed task does not count as processed. */
   end({ queue, tracked }: Task, isDone: boolean): void {
     this.running--;
     queue.isRunning = false;

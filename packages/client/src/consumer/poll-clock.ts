@@ -1,15 +1,15 @@
 /**
- * Whether the application comes back in time (max.poll.interval.ms). Looks ten times an interval, so that
- * coming back costs no look at the clock: late by a tenth at most.
+ * Enforces max.poll.interval.ms. It samples ten times per interval, so that polling need not read the clock. A timeout
+ * is therefore detected up to a tenth of the interval late.
  */
 import type { Timer } from '@barnabas/common';
 import type { Environment } from '@barnabas/rpc';
 
-/** What the application is at. */
+/** The application's current activity. */
 export interface Activity {
-  /** Changes whenever the application has come back. */
+  /** Changes whenever the application polls. */
   readonly turn: number;
-  /** It waits for records, or has nothing to do. */
+  /** The application is waiting for records, or is idle. */
   readonly isWaiting: boolean;
 }
 

@@ -1,10 +1,9 @@
 /**
- * Finds out what reading a partition lacks, leaders and positions: whom to ask, where to begin, and where to go on
- * when a position is not in the log. Does not own when: `Reading` asks for what a partition wants.
+ * Looks up what a partition needs before it can be read: its leader, its start offset, and where to resume if its
+ * position is not in the log. `Reading` decides when, based on the partition's `wants`.
  *
- * Every search marks its partition as busy, and is void when that is interrupted: by a seek, a pause, a loss. What
- * was broken off so, or has failed and been told, the partition wants still, and is asked for again when reading
- * goes on.
+ * A lookup marks its partition as busy, and its result is discarded if a seek, pause or loss interrupts it. A lookup
+ * that was interrupted, or that failed and was reported, is repeated when reading continues.
  */
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
@@ -19,9 +18,9 @@ import { mayPass, startOffset } from './start-positions.js';
 import type { StartPositionsParts } from './start-positions.js';
 
 export interface PositionFinderPorts {
-  /** Something was found: the partition may want something else now. */
+  /** A lookup succeeded, so the partition's `wants` may have changed. */
   onFound(): void;
-  /** The application's next read is to fail with this error. */
+  /** Fails the application's next read with this error. */
   onFailed(assigned: AssignedPartition, error: BarnabasError): void;
   isClosed(): boolean;
 }
@@ -40,8 +39,8 @@ export class PositionFinder {
   }
 
   /**
-   * Has metadata of the partition's topic asked for and watched; without it nothing is fetched. One that the
-   * topic is not known to have yet is waited for: who has said that it is there may have heard of it first.
+   * Requests and watches the topic's metadata, which fetching needs. If the metadata does not include the partition
+   * yet, waits for it: the assigner may have learned of it first.
    */
   async findLeader(assigned: AssignedPartition): Promise<void> {
     const { generation } = assigned;
@@ -56,7 +55,7 @@ export class PositionFinder {
     this.#ports.onFound();
   }
 
-  /** Where nothing has been committed, or the position that was asked for could not be looked up yet. */
+  /** Finds the start offset if nothing is committed, or if the requested position could not be looked up yet. */
   async findBeginning(assigned: AssignedPartition): Promise<void> {
     const { generation, startRefused } = assigned;
     const { autoOffsetReset, groupId } = this.#options;
@@ -68,12 +67,12 @@ export class PositionFinder {
     assigned.hold();
     const offset = await this.#find(assigned, beginning);
     if (offset === undefined || assigned.generation !== generation) return;
-    // Not a seek: nothing has been committed that this could be below of.
+    // This is not a rewind, because there is no earlier commit to override.
     assigned.moveTo({ offset, leaderEpoch: -1 });
     this.#ports.onFound();
   }
 
-  /** Records that were read are gone; from where the log parts from them there may be others (KIP-320). */
+  /** Rewinds to the point of divergence after records that were read have been truncated (KIP-320). */
   goBack(assigned: AssignedPartition, divergingOffset: number): void {
     const { topic, partition, position } = assigned;
     const to = Math.min(position, divergingOffset);
@@ -88,8 +87,8 @@ export class PositionFinder {
   }
 
   /**
-   * The position is out of the log's range, and auto.offset.reset is not none. Where the application has not set that,
-   * reading goes on with the nearest offset that the log has: no record that is there is left out.
+   * Resets an out-of-range position when auto.offset.reset is not none. If the application did not set that option,
+   * reading resumes at the nearest offset in the log, so that no existing record is skipped.
    */
   async reset(assigned: AssignedPartition): Promise<void> {
     const { generation, position: from } = assigned;
@@ -133,22 +132,22 @@ export class PositionFinder {
     return this.#router.environment.clock.now();
   }
 
-  /** As a seek, but one that the application has asked for meanwhile has the last word. */
+  /** Like a seek, except that a concurrent seek by the application takes precedence. */
   #goOnFrom(assigned: AssignedPartition, offset: number): void {
     assigned.moveTo({ offset, leaderEpoch: -1 });
     assigned.rewind();
     this.#ports.onFound();
   }
 
-  /** Undefined where the offset cannot be found, or the partition is not wanted any more. */
+  /** Returns undefined if the offset cannot be found or the partition is no longer wanted. */
   #find(assigned: AssignedPartition, position: Position): Promise<number | undefined> {
     const { topic, partition, assignedTopicId: topicId } = assigned;
     return this.#learn(assigned, () => startOffset(this.#lookup, { topic, topicId, partition, position }));
   }
 
   /**
-   * Asks until there is an answer. Errors that may pass, a leader that is down above all, are retried for as long as the
-   * partition is wanted; any other error goes to the application's next read.
+   * Repeats a lookup until it succeeds. Transient errors, such as an unavailable leader, are retried as long as the
+   * partition is wanted. Any other error fails the application's next read.
    */
   async #learn<T>(assigned: AssignedPartition, ask: (isWanted: () => boolean) => Promise<T>): Promise<T | undefined> {
     const { generation } = assigned;
@@ -180,8 +179,8 @@ function nothingCommitted(groupId: string, { topic, partition }: AssignedPartiti
 }
 
 /**
- * A topic that is gone is waited for where a group has assigned it: brokers are behind its coordinator, or it will take
- * the partition back.
+ * A missing topic is retried if a group assigned it: either the brokers' metadata lags the coordinator's, or the group
+ * will revoke the partition.
  */
 function isToWait(error: BarnabasError, { assignedTopicId }: AssignedPartition): boolean {
   return mayPass(error) || (assignedTopicId !== undefined && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION');

@@ -1,9 +1,9 @@
 /**
- * The partitions that a consumer reads, and the way from them to batches: which are fetched, and whose turn it is.
- * HandOut owns which records are handed out, and when they are done; PositionFinder finds unknown positions.
+ * Manages the partitions that a consumer reads: which are fetched, and which supplies the next batch. HandOut tracks
+ * delivered and processed records, and PositionFinder looks up unknown positions.
  *
- * Data fetched ahead stays within fetch.max.bytes: leaders get credit for as much as has been taken.
- * Does not know of groups and commits; its callers do, which assign the partitions.
+ * Prefetched data stays within fetch.max.bytes, because leaders get credit only for bytes that were consumed. This
+ * class is unaware of groups and commits; its callers assign the partitions.
  */
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -24,16 +24,16 @@ import type { StartPositionsParts } from './start-positions.js';
 import { traceReceipts } from '../tracing.js';
 import { UnreadablePartitions } from './unreadable-partitions.js';
 
-/** Bytes handed out before the event loop has its turn. */
+/** Bytes delivered before yielding to the event loop. */
 const YIELD_AFTER_BYTES = 1024 * 1024;
 
-/** After so many fetches a batch was damaged where it came from. */
+/** A batch that is corrupt in this many fetches is assumed to be corrupt at its source. */
 const MAX_DAMAGES = 3;
 const NOTHING_DAMAGED = { place: '', times: 0 };
 
 export class Reading {
   readonly handOut: HandOut;
-  /** Says false while it is in doubt whose the partitions are: nothing is handed out until it has called `signal`. */
+  /** Returns false while partition ownership is in doubt. Nothing is then delivered until its owner calls `signal`. */
   mayHandOut: () => boolean = () => true;
   readonly #router: ClusterRouter;
   readonly #options: ResolvedConsumerOptions;
@@ -45,10 +45,10 @@ export class Reading {
   #assigned = new Map<string, AssignedPartition>();
   #failure: BarnabasError | undefined;
   #wake: (() => void) | undefined;
-  /** The application has begun to read: from then on data is fetched ahead. */
+  /** The application has started reading, so data is prefetched. */
   #isStarted = false;
   #isClosed = false;
-  /** Where a damaged batch was met last, and how often in a row. */
+  /** The location of the last corrupt batch, and how many consecutive times it was seen. */
   #damaged = NOTHING_DAMAGED;
   #yieldedAtBytes = 0;
 
@@ -77,12 +77,12 @@ export class Reading {
     this.handOut = new HandOut((isReady) => this.#nextBatch(isReady));
   }
 
-  /** How positions are looked up. */
+  /** The dependencies of position lookups. */
   get lookup(): StartPositionsParts {
     return { router: this.#router, options: this.#options, isolationLevel: this.#isolationLevel };
   }
 
-  // --- what is read ---
+  // --- assignment ---
 
   get partitions(): readonly AssignedPartition[] {
     return [...this.#assigned.values()];
@@ -92,7 +92,7 @@ export class Reading {
     return this.#assigned.get(partitionName(topic, partition));
   }
 
-  /** These and no others. */
+  /** Replaces the assigned partitions. */
   replace(partitions: readonly AssignedPartition[]): void {
     for (const assigned of this.#assigned.values()) assigned.leave();
     this.handOut.forget();
@@ -100,7 +100,7 @@ export class Reading {
     this.changed();
   }
 
-  /** These besides the others. */
+  /** Adds to the assigned partitions. */
   add(partitions: readonly AssignedPartition[]): void {
     for (const one of partitions) this.#assigned.set(partitionName(one.topic, one.partition), one);
     this.changed();
@@ -115,26 +115,26 @@ export class Reading {
     this.changed();
   }
 
-  /** From now on data is fetched ahead. */
+  /** Starts prefetching. */
   start(): void {
     this.#isStarted = true;
     this.#unreadable.start();
     this.#fetch();
   }
 
-  /** Something of a partition has changed that decides whether it is fetched. */
+  /** Call after any change that affects whether a partition is fetched. */
   changed(): void {
     this.#reader.dropStale();
     this.#fetch();
   }
 
-  /** No partition can be read any more: the application's next read fails with this error. */
+  /** Fails the application's next read with an error that affects all partitions. */
   fail(error: BarnabasError): void {
     this.#failure = error;
     this.signal();
   }
 
-  /** The partition cannot be read from where it is. */
+  /** Reports that the partition cannot be read from its position. */
   #failPartition(assigned: AssignedPartition, error: BarnabasError): void {
     assigned.hold();
     this.#reader.pushEnd(assigned, assigned.generation, error);
@@ -148,14 +148,14 @@ export class Reading {
     this.signal();
   }
 
-  // --- what the application takes ---
+  // --- delivery ---
 
-  /** Bytes of batches that were handed out. */
+  /** Total bytes of the delivered batches. */
   get takenBytes(): number {
     return this.#reader.takenBytes;
   }
 
-  /** Whether the event loop should have its turn first. */
+  /** Whether to yield to the event loop first. */
   shouldYield(): boolean {
     const { takenBytes } = this.#reader;
     if (takenBytes - this.#yieldedAtBytes < YIELD_AFTER_BYTES) return false;
@@ -163,7 +163,7 @@ export class Reading {
     return true;
   }
 
-  /** Resolves when there may be more. One waits at a time. */
+  /** Resolves when more data may be available. Supports one waiter at a time. */
   whenMore(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
@@ -190,7 +190,7 @@ export class Reading {
     return undefined;
   }
 
-  /** What is damaged is fetched again a few times: it may have been damaged on its way. */
+  /** A corrupt batch is refetched a few times, in case it was corrupted in transit. */
   #next(isReady?: (assigned: AssignedPartition) => boolean): NextItem | undefined {
     for (;;) {
       try {
@@ -214,7 +214,7 @@ export class Reading {
 
   // --- positions that are not in the log ---
 
-  /** A subscription has ended, and everything that came before has been handed out. */
+  /** Called when a subscription has ended and all its earlier data has been delivered. */
   #onEnd(assigned: AssignedPartition, error: BarnabasError): void {
     const { autoOffsetReset } = this.#options;
     if (error.errorName === 'OFFSET_OUT_OF_RANGE' && autoOffsetReset !== 'none') {
@@ -223,13 +223,13 @@ export class Reading {
       else void this.#finder.reset(assigned);
       return;
     }
-    // Fetched again from the same position if the application goes on without a seek.
+    // The same position is fetched again if the application continues without a seek.
     throw unreadable(assigned, error);
   }
 
   // --- fetching ---
 
-  /** Gets every partition what it lacks for being read. */
+  /** Starts whichever lookup or subscription each partition needs next. */
   #fetch(): void {
     if (!this.#isStarted || this.#isClosed) return;
     for (const assigned of this.#assigned.values()) {

@@ -1,4 +1,4 @@
-/** How `Consumer.run` hands records to handlers. */
+/** Handlers and options of `Consumer.run`. */
 import { BarnabasError } from '@barnabas/protocol';
 import { integer, oneOf, optional, resolveOptions, such } from '../options/option-table.js';
 import type { OptionTable } from '../options/option-table.js';
@@ -6,7 +6,9 @@ import type { ConsumerRecord } from '../records.js';
 import type { ConsumerBatch } from './consumer-batch.js';
 
 export interface HandlerContext {
-  /** Aborted when the partition is another's: what the handler does from then on may be done twice. */
+  /**
+   * Aborted when the consumer no longer owns the partition. Any work that the handler does afterwards may be repeated.
+   */
   readonly signal: AbortSignal;
 }
 
@@ -14,15 +16,20 @@ export type RecordHandler = (record: ConsumerRecord, context: HandlerContext) =>
 export type BatchHandler = (batch: ConsumerBatch, context: HandlerContext) => void | Promise<void>;
 
 export interface RunOptions {
-  /** Gets each record; it is done when what this returns has resolved. Either this or eachBatch. */
+  /**
+   * Handler for each record. The record counts as processed when the handler resolves. Set either this or eachBatch.
+   */
   readonly eachRecord?: RecordHandler;
-  /** Gets each record batch. */
+  /** Handler for each record batch. */
   readonly eachBatch?: BatchHandler;
-  /** How many handlers run at a time. Default 1. */
+  /** Maximum number of concurrent handlers. Default 1. */
   readonly concurrency?: number;
-  /** `partition`: one thing of a partition at a time, in order. `key`: one record of a key at a time, in order; only with eachRecord. Default `partition`. */
+  /**
+   * With `partition`, each partition's records or batches are handled one at a time, in order. With `key`, each key's
+   * records are, which requires eachRecord. Default `partition`.
+   */
   readonly orderBy?: 'partition' | 'key';
-  /** Ends the run: it waits for the handlers that run; the next read gets the other records again. */
+  /** Stops the run once the running handlers finish. The remaining records are delivered again by the next read. */
   readonly signal?: AbortSignal;
 }
 

@@ -1,6 +1,6 @@
 /**
- * From positions as the application names them to offsets. A partition whose leader cannot be asked keeps no other
- * waiting for long: its position is found while the others are read.
+ * Resolves the application's start positions to offsets. An unreachable leader does not block other partitions for
+ * long: its partition's position is looked up while the others are being read.
  */
 import { BarnabasError, noSuchPartition } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -19,18 +19,18 @@ export interface StartPositionsParts {
   readonly options: ResolvedConsumerOptions;
 }
 
-/** With the id of the topic that is meant, where a group has assigned it. */
+/** An assignment with its topic id, if a group assigned it. */
 export type AssignmentToFind = Assignment & { readonly topicId?: string | undefined };
 
-/** An offset, or the position that it is still to be found for. */
+/** An offset, or a position that has yet to be resolved. */
 export type Start = number | Position;
 
-/** How long leaders that do not answer are waited for before the others are read. */
+/** How long to wait for unresponsive leaders before reading the other partitions. */
 const PATIENCE_MS = 3_000;
 
 /**
- * Where to begin, in the order of the assignments; the position itself where no leader has told within a few
- * seconds. Rejects for topics and partitions that do not exist, and with what does not pass.
+ * Returns the start offsets in the order of the assignments, or the unresolved position if the leader did not respond
+ * within a few seconds. Rejects for nonexistent topics and partitions, and on non-transient errors.
  */
 export async function findStarts(
   parts: StartPositionsParts,
@@ -44,7 +44,7 @@ export async function findStarts(
   });
 }
 
-/** The offset to begin at. Rejects where it cannot be told within default.api.timeout.ms. */
+/** Returns the start offset. Rejects if it cannot be determined within default.api.timeout.ms. */
 export async function startOffset(parts: StartPositionsParts, assignment: AssignmentToFind): Promise<number> {
   const { options } = parts;
   const position = checkedPosition(assignment, parts);
@@ -53,7 +53,10 @@ export async function startOffset(parts: StartPositionsParts, assignment: Assign
   throw found ?? new BarnabasError('UNKNOWN_SERVER_ERROR', 'an offset that was asked for has no answer');
 }
 
-/** Another leader, or a later try, may do. A damaged log is for a person, and a topic that is gone for the application. */
+/**
+ * Whether a retry or a new leader may help. A corrupt log needs an operator, and a deleted topic is reported to the
+ * application.
+ */
 export function mayPass({ retriable, action, errorName }: BarnabasError): boolean {
   return retriable && action !== 'report' && errorName !== 'UNKNOWN_TOPIC_OR_PARTITION';
 }
@@ -70,12 +73,12 @@ async function lookUp(
   const askMs = countdown(router.environment.clock, Math.min(leftMs(), patienceMs));
   const found: (number | BarnabasError)[] = positions.map((position) => (isOffset(position) ? position.offset : -1));
   await fill(parts, assignments, found, askMs(), (index) => specOf(positions[index]));
-  // No record is as late as the time asked for: from the end on.
+  // If no record is at or after the requested time, start at the end.
   await fill(parts, assignments, found, askMs(), () => 'latest');
   return found;
 }
 
-/** Looks up what is still open. */
+/** Looks up the offsets that are still unresolved. */
 async function fill(
   { router, isolationLevel }: StartPositionsParts,
   assignments: readonly AssignmentToFind[],

@@ -1,39 +1,42 @@
-/** What a consumer subscribes to, as the application says it, and whom it tells of assignments. */
+/** Subscriptions and rebalance listeners. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { TopicPartition } from '../records.js';
 
-/** A partition that a consumer has been given. */
+/** A partition assigned to a consumer. */
 export interface GivenPartition extends TopicPartition {
   /**
-   * A topic that was deleted and made anew has another. An application that keeps offsets itself keeps this with them: those
-   * of the old topic say nothing of the new one.
+   * The topic id, which changes if the topic is deleted and recreated. An application that stores its own offsets
+   * should store the id with them, because offsets of the old topic are meaningless in the new one.
    */
   readonly topicId?: string;
 }
 
 /**
- * Told of what the consumer owns, one call after another; each is awaited. What one throws ends the loop or
- * run that reads; as in Kafka it counts as told, and a new loop reads what was assigned. Seeks, pauses and
- * commits may be made in them.
+ * Callbacks for assignment changes. They are called one at a time and awaited, and may seek, pause and commit. If one
+ * throws, the current loop or run fails with that error. As in Kafka, the callback is not repeated, and a new loop
+ * reads the assigned partitions.
  */
 export interface RebalanceListener {
-  /** Partitions are the consumer's from now on; their first record comes when this has ended. */
+  /** Called when partitions are assigned. Their first records are delivered after it completes. */
   onAssigned?(partitions: readonly GivenPartition[]): void | Promise<void>;
-  /** Partitions are being given up; what is being worked on is done, and what is done is committed after this. */
+  /** Called when partitions are being revoked, after work in progress has finished and before it is committed. */
   onRevoked?(partitions: readonly TopicPartition[]): void | Promise<void>;
-  /** Partitions may be another's already: nothing of them can be committed. Default onRevoked. */
+  /**
+   * Called when partitions may already belong to another member, so their offsets cannot be committed. Defaults to
+   * onRevoked.
+   */
   onLost?(partitions: readonly TopicPartition[]): void | Promise<void>;
 }
 
 /**
- * Topics: names, or a pattern that whole names must match, as text or as a regular expression without flags.
- * The coordinator matches it, in the part of RE2 that names need; internal topics never match.
+ * Topic names, or a pattern that must match the whole name, given as a string or a regular expression without flags.
+ * The coordinator evaluates the pattern, using the subset of RE2 that topic names need. Internal topics never match.
  */
 export type SubscribedTopics = string | readonly string[] | RegExp | { readonly pattern: string | RegExp };
 
 export interface Subscription {
   readonly topics: readonly string[];
-  /** Empty: none. */
+  /** Empty if there is no pattern. */
   readonly pattern: string;
   readonly listener: RebalanceListener;
 }

@@ -1,17 +1,17 @@
 /**
- * Warns of partitions that are to be read and cannot be: without a leader, or with one that does not answer. The
- * others are read on, so that nothing else would tell.
+ * Warns about assigned partitions that cannot be read, because their leader is missing or unresponsive. The other
+ * partitions continue, so the problem would otherwise go unnoticed.
  */
 import type { Timer } from '@barnabas/common';
 import type { Environment } from '@barnabas/rpc';
 import { partitionName } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 
-/** A partition is unreadable when it is so at two looks: leaders that move are of no interest. */
+/** A partition must be unreadable at two consecutive checks, so that ordinary leader changes are ignored. */
 const LOOK_EVERY_MS = 2_000;
-/** What lasts is said again. */
+/** Interval at which a lasting problem is logged again. */
 const AGAIN_AFTER_MS = 60_000;
-/** Partitions named in one warning. */
+/** Maximum number of partitions named in one warning. */
 const MAX_NAMES = 10;
 
 export class UnreadablePartitions {
@@ -19,7 +19,7 @@ export class UnreadablePartitions {
   readonly #partitions: () => readonly AssignedPartition[];
   #timer: Timer | undefined;
   #suspects = new Set<AssignedPartition>();
-  /** When each was last warned of. */
+  /** When each partition was last reported. */
   #warnedMs = new Map<AssignedPartition, number>();
 
   constructor(environment: Environment, partitions: () => readonly AssignedPartition[]) {

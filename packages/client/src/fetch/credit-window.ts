@@ -1,27 +1,26 @@
 /**
- * Divides one window of bytes among the streams of a fetch session. Credit once granted cannot be
- * taken back, so none is given a stream beyond its share.
+ * Divides a byte window among the streams of a fetch session. Credit cannot be revoked, so no stream is granted more
+ * than its share.
  *
  * Invariants:
- *   CW1  credit granted and unused, and bytes received and not released, are together never above the
- *        window by more than one message a stream
- *   CW2  a stream of whose bytes none are waiting to be released always has credit: an idle stream
- *        that holds much of the window starves no other
+ *   CW1  unused credit plus unreleased bytes never exceed the window by more than one message per stream
+ *   CW2  a stream with no unreleased bytes always has credit, so an idle stream that holds much of the window cannot
+ *        starve the others
  */
 
-/** A stream as the window sees it. */
+/** The window's view of a stream. */
 export interface CreditedStream {
-  /** Granted and unused; below 0 after an overdraft. */
+  /** Unused credit; negative after an overdraft. */
   readonly outstanding: number;
   grant(bytes: number): void;
 }
 
-/** More than this on its way to one client makes nothing faster. */
+/** More data than this in flight to one client does not improve throughput. */
 const MAX_SHARE_BYTES = 8 * 1024 * 1024;
 
 export class CreditWindow<S extends CreditedStream> {
   readonly #windowBytes: number;
-  /** Bytes received and not released, by stream; also of streams that are gone. */
+  /** Bytes received and not released, per stream, including closed streams. */
   readonly #unreleased = new Map<S, number>();
   readonly #streams = new Set<S>();
   #totalUnreleased = 0;
@@ -47,7 +46,7 @@ export class CreditWindow<S extends CreditedStream> {
     this.distribute();
   }
 
-  /** Counts bytes that have come on a stream; the reader gives them back with `release`. */
+  /** Counts bytes received on a stream. The reader returns them with `release`. */
   received(stream: S, bytes: number): void {
     this.#count(stream, bytes);
   }
@@ -58,7 +57,7 @@ export class CreditWindow<S extends CreditedStream> {
     this.distribute();
   }
 
-  /** Grants what there is to grant; those with least credit first. */
+  /** Grants the available credit, starting with the streams that have the least. */
   distribute(): void {
     if (this.#streams.size === 0) return;
     const share = Math.max(1, Math.min(MAX_SHARE_BYTES, Math.floor(this.#windowBytes / this.#streams.size)));
@@ -81,7 +80,7 @@ export class CreditWindow<S extends CreditedStream> {
 
   #topUp(stream: S, share: number, free: number): void {
     const { outstanding } = stream;
-    // An overdraft is made good beside the share: its bytes are counted where they are now, as unreleased.
+    // An overdraft is repaid on top of the share, because its bytes are already counted as unreleased.
     const target = Math.min(share, Math.max(0, outstanding) + free);
     const isStarving = outstanding <= 0 && this.#unreleased.get(stream) === 0;
     const goal = isStarving ? Math.max(1, target) : target;

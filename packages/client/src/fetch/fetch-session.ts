@@ -1,11 +1,11 @@
 /**
- * Reads partitions from their leaders: one Fetch stream a node, shared by the session's partitions,
- * within one window of bytes. Follows leaders as they move and streams as they break, and goes on
- * where the last data ended: nothing is lost and nothing comes twice. A reader that says in which rack it
- * stands reads from the replica that its leader names, and from the leader when that one fails it.
+ * Reads partitions from their leaders, using one Fetch stream per node for all of the session's partitions, within one
+ * byte window. After a leader change or a broken stream it resumes where the last data ended, without loss or
+ * duplicates. A reader that specifies its rack reads from the replica that the leader selects, and falls back to the
+ * leader if that replica fails.
  *
- * The session does not decode batches and does not choose offsets; what it cannot mend by itself
- * (an offset out of range, a truncated log, a recreated topic, a missing permission) ends the subscription.
+ * The session neither decodes batches nor chooses offsets. An error that it cannot recover from (an offset out of
+ * range, a truncated log, a recreated topic, a missing permission) ends the subscription.
  */
 import type { Caller } from '@barnabas/rpc';
 import type { Timer } from '@barnabas/common';
@@ -19,9 +19,9 @@ import { PartitionFetcher } from './partition-fetcher.js';
 import type { FetchLimits, FetchListener, FetchPosition, PartitionToRead } from './partition-fetcher.js';
 
 export interface FetchSessionOptions extends FetchLimits {
-  /** Bytes received and not released, and credit for more, in all. Each node may overdraw it by one message. */
+  /** The limit on unreleased bytes plus unused credit. Each node may exceed it by one message. */
   readonly windowBytes: number;
-  /** The caller for whom a node reads. */
+  /** The caller on whose behalf a node reads. */
   readonly onBehalfOf?: Caller | undefined;
 }
 
@@ -29,11 +29,11 @@ export interface FetchSessionOptions extends FetchLimits {
 export interface FetchSubscription {
   /** The offset after the last data delivered. */
   readonly nextOffset: number;
-  /** Of the topic that is being read; undefined before any was. */
+  /** The id of the topic being read; undefined until one is. */
   readonly topicId: string | undefined;
-  /** Whether a node serves the partition now, as far as is known. */
+  /** Whether a node is currently known to serve the partition. */
   readonly isServed: boolean;
-  /** Nothing more is delivered. What was delivered must still be released. */
+  /** Stops delivery. Data already delivered must still be released. */
   close(): void;
 }
 
@@ -66,7 +66,7 @@ export class FetchSession {
     return this.#window.unreleased;
   }
 
-  /** Begins to read a partition at an offset; with `limits` in place of the session's own. */
+  /** Starts reading a partition at an offset. `limits` overrides the session's limits. */
   subscribe(
     partition: PartitionToRead,
     position: FetchPosition,
@@ -108,7 +108,7 @@ export class FetchSession {
     });
   }
 
-  /** Brings every partition to the node that serves it now. */
+  /** Routes every partition to the node that currently serves it. */
   #pass(): void {
     const nowMs = this.#now();
     for (const fetcher of this.#fetchers) this.#route(fetcher, nowMs);
@@ -125,7 +125,7 @@ export class FetchSession {
       return;
     }
     if (match === 'another') {
-      // Metadata is behind; or the topic is gone, and the group that assigned the partition will revoke it.
+      // Either the metadata is stale, or the topic was deleted and the group will revoke the partition.
       fetcher.detach();
       this.#router.view.requestRefresh();
       this.#wakeAt(nowMs + this.#router.options.retryBackoffMaxMs);
@@ -139,13 +139,13 @@ export class FetchSession {
         fetcher.fail(refusal.error);
         return;
       }
-      // A partition whose old leader is gone is read from it no more; onChange or this brings the next try.
+      // Without a leader there is nothing to read from. onChange or this timer triggers the next attempt.
       this.#wakeAt(nowMs + this.#router.options.retryBackoffMaxMs);
       return;
     }
     const { nearer } = fetcher;
     const nearerId = nearer.under(leader.leaderEpoch, nowMs);
-    // Until it can be reached the leader serves.
+    // Read from the leader until the replica is reachable.
     const replica = nearerId === undefined ? undefined : this.#router.replica(leader, nearerId);
     const endpoint = replica ?? leader;
     if (fetcher.isAt(endpoint.address) && nowMs < nearer.askAtMs) {
@@ -208,7 +208,10 @@ export class FetchSession {
     this.#requestPass();
   }
 
-  /** Whatever it was, the leader knows better: also what is out of range, or gone. */
+  /**
+   * After any error from a follower, return to the leader, which also decides whether an offset is out of range or
+   * deleted.
+   */
   #onReplicaEnd(fetcher: PartitionFetcher, endpoint: LeaderEndpoint, error: BarnabasError): void {
     this.#router.reportRefusal(endpoint, fetcher, error);
     fetcher.nearer.failed(this.#now());
@@ -244,7 +247,7 @@ export class FetchSession {
   }
 }
 
-/** As a log that parts from what was read at its very beginning. */
+/** Reported like a log that diverged at offset 0. */
 function topicRecreated({ topic, partition, nextOffset }: PartitionFetcher): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',

@@ -1,29 +1,29 @@
 /**
- * One Fetch stream to one node: subscriptions under their ids, and the credit that the node has been
- * granted and not used. Does not decide how much to grant, nor what to do when a subscription ends.
+ * One Fetch stream to one node. Tracks subscriptions by id, and the node's unused credit. It does not decide how much
+ * credit to grant, or what to do when a subscription ends.
  *
  * Invariants:
- *   LFS1  each subscription hears its end once, unless it was closed from this side; nothing follows it
- *   LFS2  `outstanding` is what was granted less what has come, for whatever subscription it came
+ *   LFS1  each subscription is notified of its end exactly once, unless it was closed locally; nothing follows that
+ *   LFS2  `outstanding` is the credit granted minus the bytes received for any subscription
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Caller, Channel, MessageStream } from '@barnabas/rpc';
 
 export interface StreamSubscriber {
   onData(response: v1.FetchResponse): void;
-  /** The subscription is over; the error says why. */
+  /** The subscription ended with this error. */
   onEnd(error: BarnabasError): void;
-  /** The subscription is over, because this broker has a replica that is nearer. */
+  /** The subscription ended because the given broker has a closer replica. */
   onNearer(brokerId: number): void;
 }
 
 export interface LeaderFetchStreamParts {
   readonly channel: Channel;
-  /** The caller for whom a node reads. */
+  /** The caller on whose behalf a node reads. */
   readonly onBehalfOf?: Caller | undefined;
-  /** Bytes came for a subscription that was closed meanwhile. */
+  /** Data arrived for a subscription that has since been closed. */
   readonly onDropped: () => void;
-  /** The stream is over; every subscription has heard its end. */
+  /** The stream has closed, and every subscriber has been notified. */
   readonly onClosed: (error: BarnabasError) => void;
 }
 
@@ -49,7 +49,7 @@ export class LeaderFetchStream {
     });
   }
 
-  /** Credit granted and not used; below 0 after an overdraft. */
+  /** Unused credit; negative after an overdraft. */
   get outstanding(): number {
     return this.#outstanding;
   }
@@ -65,7 +65,7 @@ export class LeaderFetchStream {
     return subscriptionId;
   }
 
-  /** The subscriber hears nothing more. */
+  /** The subscriber receives no further calls. */
   unsubscribe(subscriptionId: number): void {
     if (!this.#subscribers.delete(subscriptionId) || this.#isClosed) return;
     this.#stream.write({ request: { $case: 'unsubscribe', unsubscribe: { subscriptionId } } });
@@ -76,7 +76,7 @@ export class LeaderFetchStream {
     this.#stream.write({ request: { $case: 'credit', credit: { bytes, acceptsMore: true } } });
   }
 
-  /** Breaks off; no subscriber hears of it. */
+  /** Cancels the stream without notifying subscribers. */
   cancel(): void {
     this.#subscribers.clear();
     this.#isClosed = true;

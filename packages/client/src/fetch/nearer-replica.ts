@@ -1,17 +1,17 @@
 /**
- * Whether a partition is to be read from its leader or from a replica nearer to the reader (KIP-392), as
- * far as leaders have named one. Pure; the fetch session does the moving.
+ * Decides whether to read a partition from its leader or from a closer replica that the leader selected (KIP-392). The
+ * logic is pure; the fetch session performs the switch.
  *
  * Invariants:
- *   NR1  a replica counts only under the leader epoch in which it was named, and for LEASE_MS: it may fall
- *        behind, or be cut off from its leader, and would never say so
- *   NR2  a replica that has refused or failed is not asked again for AGAIN_MS, under the same leader epoch:
- *        the leader would name it again at once, for as long as it does not know better
+ *   NR1  a replica is used only in the leader epoch in which it was selected, and for at most LEASE_MS, because it
+ *        could silently fall behind or lose contact with its leader
+ *   NR2  a replica that rejected a fetch or failed is not retried for AGAIN_MS in the same leader epoch, because the
+ *        leader would keep selecting it until it noticed the problem
  */
 
-/** How long after a leader has named no replica, or one that then failed, the leader is asked again. */
+/** How long to wait before asking the leader again, after it selected no replica or one that failed. */
 const AGAIN_MS = 30_000;
-/** As Kafka's metadata.max.age.ms, for which a consumer holds to a replica. */
+/** Equals Kafka's metadata.max.age.ms, which is how long its consumer sticks to a replica. */
 const LEASE_MS = 300_000;
 
 export class NearerReplica {
@@ -20,18 +20,18 @@ export class NearerReplica {
   #named: { readonly brokerId: number; readonly untilMs: number } | undefined;
   #askAtMs = 0;
 
-  /** Empty: the reader does not say where it stands, and reads from leaders. */
+  /** With an empty rack, the reader always reads from leaders. */
   constructor(rack: string) {
     this.#rack = rack;
   }
 
-  /** When the leader is to be asked next; infinity if never. */
+  /** When to ask the leader for a replica next; infinity for never. */
   get askAtMs(): number {
     if (this.#rack === '') return Number.POSITIVE_INFINITY;
     return this.#named?.untilMs ?? this.#askAtMs;
   }
 
-  /** The replica that the leader of this epoch has named. */
+  /** Returns the replica that the leader of this epoch selected. */
   under(leaderEpoch: number, nowMs: number): number | undefined {
     const isOver = this.#named !== undefined && nowMs >= this.#named.untilMs;
     if (leaderEpoch !== this.#leaderEpoch || isOver) {
@@ -42,24 +42,26 @@ export class NearerReplica {
     return this.#named?.brokerId;
   }
 
-  /** The rack to give to the leader; empty if it is not to be asked now. Counts as asked. */
+  /**
+   * Returns the rack to send to the leader and records the request. Returns an empty string if it is too early to ask.
+   */
   askLeader(nowMs: number): string {
     if (nowMs < this.askAtMs) return '';
     this.#askAtMs = nowMs + AGAIN_MS;
     return this.#rack;
   }
 
-  /** The rack to give to a replica that was named: followers serve only readers that give a rack. */
+  /** The rack to send to a selected replica. Followers serve only readers that specify a rack. */
   get rack(): string {
     return this.#rack;
   }
 
-  /** What the leader of that epoch has answered. */
+  /** Records the replica that the leader of that epoch selected. */
   named(brokerId: number, leaderEpoch: number, nowMs: number): void {
     if (leaderEpoch === this.#leaderEpoch) this.#named = { brokerId, untilMs: nowMs + LEASE_MS };
   }
 
-  /** The replica does not serve: back to the leader, and to no other for a while. */
+  /** The replica failed: return to the leader, and use no other replica for a while. */
   failed(nowMs: number): void {
     this.#named = undefined;
     this.#askAtMs = nowMs + AGAIN_MS;

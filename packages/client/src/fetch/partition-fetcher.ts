@@ -1,10 +1,10 @@
 /**
- * One partition being read: where it is, on which stream, and who gets what comes.
+ * The fetch state of one partition: its position, stream and listener.
  *
- * Invariant: data is delivered in offset order without gaps. Each attachment to a stream begins at
- * the offset after the last data delivered, and data of an earlier attachment is never delivered. Each
- * says of which leader epoch the record before it was, so that a log that is another one is found out
- * (KIP-320), and which epoch is known, so that a leader of the past does not judge by a log that is behind.
+ * Invariant: data is delivered in offset order without gaps. Each attachment to a stream starts at the offset after the
+ * last data delivered, and data from an earlier attachment is never delivered. Each attachment sends the leader epoch
+ * of the preceding record, to detect log divergence (KIP-320), and the latest known epoch, so that a stale leader does
+ * not validate the position against an outdated log.
  */
 import { lastLeaderEpoch } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -16,69 +16,75 @@ import type { TopicPartition } from '../records.js';
 import type { LeaderFetchStream } from './leader-fetch-stream.js';
 import { NearerReplica } from './nearer-replica.js';
 
-/** What came for a partition. */
+/** Data fetched for a partition. */
 export interface FetchedData {
-  /** Whole record batches one after another, a view; empty in a message that only reports state. The first may begin before the offset asked for. */
+  /**
+   * A view of complete, consecutive record batches; empty if the message only reports state. The first batch may start
+   * before the requested offset.
+   */
   readonly batches: Buffer;
   readonly nextOffset: number;
   readonly highWatermark: number;
   readonly logStartOffset: number;
   readonly lastStableOffset: number;
   readonly leaderEpoch: number;
-  /** The bytes are not needed any more: as many may come. Only the first call counts. */
+  /** Releases the bytes, returning their credit to the window. Only the first call has an effect. */
   release(): void;
 }
 
 export interface FetchListener {
   onData(data: FetchedData): void;
-  /** The session cannot go on with this partition by itself. The subscription is over. */
+  /** The subscription ended with an error that the session cannot recover from. */
   onError(error: BarnabasError): void;
 }
 
-/** How a leader is to send a partition. */
+/** Fetch parameters for a partition. */
 export interface FetchLimits {
-  /** The largest message, but always one batch. */
+  /** Maximum message size. A message always holds at least one batch. */
   readonly maxBytes: number;
   readonly minBytes: number;
   readonly maxWaitMs: number;
   readonly isolationLevel: v1.IsolationLevel;
-  /** Where the reader stands: leaders may send it to a replica there. Absent or empty: nowhere. */
+  /** The reader's rack, if any. Leaders may redirect the reader to a replica in it. */
   readonly rack?: string;
 }
 
-/** What to read. */
+/** The partition to read. */
 export interface PartitionToRead extends TopicPartition {
   /**
-   * The topic's id, where it is given by who says what is to be read: a group, for example. Then no other topic of
-   * that name is read, however long that takes. Absent: whichever has the name.
+   * The topic id, if the assigner (a group, for example) specified one. No other topic of that name is then read,
+   * however long the wait. If absent, the topic is identified by name.
    */
   readonly topicId?: string | undefined;
 }
 
-/** How the topic that has the name now stands to what is to be read. */
+/** How the topic that currently has the name relates to the topic to be read. */
 export type TopicMatch =
   | 'same'
-  /** The topic was recreated: records of the deleted one have been read. */
+  /** The topic was recreated after records of the deleted one were read. */
   | 'recreated'
-  /** Not the one to read: it is of the past, or of the future. */
+  /** An earlier or later topic with the same name. */
   | 'another';
 
-/** Where to read on. */
+/** The position at which to resume. */
 export interface FetchPosition {
   readonly offset: number;
-  /** The leader epoch of the record before it, where that has been read; -1 or absent otherwise. */
+  /** The leader epoch of the preceding record, if it was read; otherwise -1 or absent. */
   readonly lastEpoch?: number;
-  /** The id of the topic in which it was read, where PartitionToRead says none; absent if nothing was. Epochs of another topic mean nothing. */
+  /**
+   * The id of the topic that was read, used if PartitionToRead has none; absent if nothing was read. Epochs are
+   * meaningless in another topic.
+   */
   readonly topicId?: string | undefined;
 }
 
-/** What an attachment needs from its session. */
+/** The session's callbacks for an attachment. */
 export interface AttachmentPorts {
   received(bytes: number): void;
   release(bytes: number): void;
   topUp(): void;
   onEnd(error: BarnabasError): void;
-  /** The leader has named a replica that is nearer. */
+  /** The leader selected a closer replica. */
   onNearer(brokerId: number): void;
 }
 
@@ -86,18 +92,18 @@ export class PartitionFetcher {
   readonly topic: string;
   readonly partition: number;
   readonly nearer: NearerReplica;
-  /** What the cluster said of the topic earlier does not count. */
+  /** Metadata errors for the topic from before this time are ignored. */
   readonly beganMs: number;
   readonly #listener: FetchListener;
   readonly #limits: FetchLimits;
   #nextOffset: number;
-  /** Of the record before it; -1 if unknown. */
+  /** The leader epoch of the preceding record; -1 if unknown. */
   #lastEpoch: number;
-  /** What is read, and where the last epoch counts. */
+  /** The topic being read, to which `#lastEpoch` belongs. */
   #topicId: string | undefined;
-  /** It was said which topic is to be read. */
+  /** Whether the caller specified the topic id. */
   readonly #isIdentified: boolean;
-  /** The latest that a leader of this topic has spoken in; -1 before any has. */
+  /** The latest leader epoch seen for this topic; -1 if none. */
   #seenEpoch = -1;
   #attached: { readonly stream: LeaderFetchStream; readonly id: number } | undefined;
   #failures = 0;
@@ -129,12 +135,12 @@ export class PartitionFetcher {
     return this.#nextOffset;
   }
 
-  /** Of the topic that is being read; undefined before any was. */
+  /** The id of the topic being read; undefined until one is. */
   get topicId(): string | undefined {
     return this.#topicId;
   }
 
-  /** The topic that has the name is this one now, as far as is known. */
+  /** Compares the id of the topic that currently has the name with the topic being read. */
   match(topicId: string | undefined): TopicMatch {
     if (topicId === undefined || this.#topicId === topicId) return 'same';
     if (this.#isIdentified) return 'another';
@@ -144,12 +150,12 @@ export class PartitionFetcher {
     return 'same';
   }
 
-  /** Failures in a row. */
+  /** Consecutive failures. */
   get failures(): number {
     return this.#failures;
   }
 
-  /** A node has taken the subscription, and none has failed since one was last heard. */
+  /** Whether the fetcher is attached to a node and has had no failure since the last response. */
   get isServed(): boolean {
     return this.#attached !== undefined && this.#failures === 0;
   }
@@ -162,20 +168,21 @@ export class PartitionFetcher {
     return this.#attached?.stream.address === address;
   }
 
-  /** With another leader than the one that failed there is no reason to wait. */
+  /** The backoff applies only to the leader that failed. */
   isPausing(nowMs: number, leader: LeaderEndpoint): boolean {
     return nowMs < this.#retryAtMs && leaderName(leader) === this.#failedLeader;
   }
 
-  /** `rack`: the reader's rack, if the node is to know it; else empty. */
+  /** `rack` is the reader's rack, or empty to withhold it from the node. */
   attach(stream: LeaderFetchStream, leader: LeaderEndpoint, rack: string, ports: AttachmentPorts): void {
     const { topic, partition } = this;
-    // Also where a node between passes it on: that node may turn out to be a leader of the past.
+    // Send the epoch even through a forwarding node, which may turn out to be a stale leader.
     const leaderEpoch = Math.max(leader.leaderEpoch, this.#seenEpoch);
     const { maxBytes, minBytes, maxWaitMs, isolationLevel } = this.#limits;
     const limits = { maxBytes, minBytes, maxWaitMs, isolationLevel };
     const position = { offset: this.#nextOffset, lastFetchedEpoch: this.#lastEpoch };
-    // The node may know another topic by this name: without the id, that topic's records would be taken for these.
+    // The node may know a different topic by this name. Without the id, that topic's records would be mistaken for
+    // ours.
     const request = { ...limits, ...position, topic, topicId: this.#topicId, partition, leaderEpoch, rack };
     const id = stream.subscribe(request, {
       onData: (response) => this.#deliver(response, ports),
@@ -191,20 +198,20 @@ export class PartitionFetcher {
     this.#attached = { stream, id };
   }
 
-  /** Leaves its stream, if it is on one. */
+  /** Detaches from the current stream, if any. */
   detach(): void {
     this.#attached?.stream.unsubscribe(this.#attached.id);
     this.#attached = undefined;
   }
 
-  /** Waits until then, unless another leader comes up. */
+  /** Backs off until `retryAtMs`, unless the leader changes. */
   pause(leader: LeaderEndpoint, retryAtMs: number): void {
     this.#failures++;
     this.#retryAtMs = retryAtMs;
     this.#failedLeader = leaderName(leader);
   }
 
-  /** Whether the reader must be told of this failure; counts it. A reader has no deadline and would otherwise wait for ever. */
+  /** Counts the error and returns whether to report it. A reader has no deadline, and would otherwise wait forever. */
   isFinal(error: BarnabasError): boolean {
     return this.#reports.isFinal(error);
   }

@@ -1,6 +1,6 @@
 /**
- * The batches of one partition as one broker has them, whether it leads the partition or follows it: for comparing
- * replicas. Reads nothing from anywhere else, and follows no leader.
+ * Reads a partition's batches from one specific broker, leader or follower, in order to compare replicas. It never
+ * switches to another broker or follows a leader change.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { deferred } from '@barnabas/common';
@@ -9,40 +9,40 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { partitionName } from '../records.js';
 import type { TopicPartition } from '../records.js';
 
-/** Which replica, and from where on. */
+/** The replica to read and the start offset. */
 export interface ReplicaPosition extends TopicPartition {
-  /** Of the topic that is meant; absent: the one that has the name. */
+  /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
   readonly brokerId: number;
   readonly offset: number;
 }
 
 export interface ReplicaReadOptions {
-  /** The reading ends when the replica has sent nothing for so long. Default 5,000. */
+  /** Reading ends when the replica has sent nothing for this long. Default 5,000. */
   readonly idleMs?: number;
-  /** Bytes that may come before they are taken. Default 1 MiB. */
+  /** Maximum number of bytes to prefetch. Default 1 MiB. */
   readonly windowBytes?: number;
 }
 
-/** Whole batches, and where the replica stands. The first message has no batches. */
+/** Complete batches and the replica's offsets. The first message has no batches. */
 export interface ReplicaBatches {
   readonly batches: Buffer;
   readonly nextOffset: number;
-  /** As the replica knows it: nothing from there on is sent. */
+  /** The high watermark known to the replica. Nothing at or above it is sent. */
   readonly highWatermark: number;
   readonly logStartOffset: number;
 }
 
 /**
- * Followers serve readers that name a rack (KIP-392). In this one no broker stands, so that no leader sends the reader
- * to another replica.
+ * Followers serve only readers that specify a rack (KIP-392). No broker is in this rack, so a leader never redirects
+ * the reader to another replica.
  */
 const NO_BROKERS_RACK = '(any replica)';
 
 /**
- * Ends when nothing has come for `idleMs`; the caller ends it before by leaving the loop. Throws what the broker
- * refuses with, OFFSET_OUT_OF_RANGE and OFFSET_NOT_AVAILABLE among it, BROKER_NOT_AVAILABLE for one that is not
- * registered, NETWORK_EXCEPTION, and REQUEST_TIMED_OUT where it does not answer at all.
+ * Ends after `idleMs` without data, or when the caller exits the loop. Throws the broker's errors (including
+ * OFFSET_OUT_OF_RANGE and OFFSET_NOT_AVAILABLE), BROKER_NOT_AVAILABLE if the broker is not registered,
+ * NETWORK_EXCEPTION, and REQUEST_TIMED_OUT if it never responds.
  */
 export async function* readReplica(
   router: ClusterRouter,
@@ -75,7 +75,7 @@ export async function* readReplica(
   }
 }
 
-/** What has come and was not taken yet. */
+/** Buffers received messages until they are consumed. */
 class Inbox {
   readonly #messages: v1.FetchResponse[] = [];
   #failure: BarnabasError | undefined;
@@ -96,7 +96,7 @@ class Inbox {
     this.#waiting?.resolve();
   }
 
-  /** Undefined if nothing comes before the timer wakes it. */
+  /** Returns undefined if the timer fires before a message arrives. */
   async next(startTimer: (wake: () => void) => Timer): Promise<v1.FetchResponse | undefined> {
     if (this.#messages.length === 0 && this.#failure === undefined) {
       this.#waiting = deferred<void>();

@@ -1,12 +1,12 @@
 /**
- * Partitions on their way from the coordinator to the application: each waits here until it is known how far
- * the group has read it.
+ * Holds newly assigned partitions until their committed offsets are known, then passes them to the application
+ * ("arrival").
  *
  * Invariants:
- *   AR1  a partition arrives once, and only while it is owned: one that is revoked or lost before its offset
- *        was known is never heard of
- *   AR2  but what a resumed application works on already is known to it, also before it has arrived
- *   AR3  after `stop` nothing arrives, and nothing fails
+ *   AR1  a partition arrives once, and only while it is owned: the application never sees one that was revoked or lost
+ *        before its offset was known
+ *   AR2  the exception is a partition that a resumed application is already processing, which it knows before arrival
+ *   AR3  after `stop`, nothing arrives and no failure is reported
  */
 import type { Timers } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
@@ -20,21 +20,21 @@ import type { FetchedOffset, GroupTopicPartition } from './group-types.js';
 
 export interface ArrivalsPorts {
   fetch(partitions: readonly GroupTopicPartition[]): Promise<readonly FetchedOffset[]>;
-  /** And how far each has been read, in the same order. */
+  /** `committed` holds the partitions' committed offsets, in the same order. */
   onArrived(partitions: readonly GroupTopicPartition[], committed: readonly FetchedOffset[]): void;
-  /** Offsets are refused for a reason that does not pass: the membership cannot go on. */
+  /** Fetching offsets failed with a non-retriable error, so the membership cannot continue. */
   onFailed(error: BarnabasError): void;
 }
 
-/** Between two attempts to fetch the offsets of what has been given. */
+/** Delay between attempts to fetch the offsets of assigned partitions. */
 const RETRY_MS = 100;
 
 export class Arrivals {
   readonly #timers: Timers;
   readonly #ports: ArrivalsPorts;
-  /** Given, but their offsets are not known yet. */
+  /** Assigned partitions whose offsets are not known yet. */
   readonly #arriving = new Map<string, GroupTopicPartition>();
-  /** The application works on these already. */
+  /** Partitions that the application is already processing. */
   readonly #resumed: Set<string>;
   #isStopped = false;
 
@@ -44,13 +44,13 @@ export class Arrivals {
     this.#resumed = new Set(resumed.map(({ topic, partition }) => partitionName(topic, partition)));
   }
 
-  /** These are the member's from now on. */
+  /** Registers newly assigned partitions. */
   expect(partitions: readonly GroupTopicPartition[]): void {
     for (const partition of partitions) this.#arriving.set(groupPartitionKey(partition), partition);
     void this.#bring(partitions);
   }
 
-  /** These are asked back: which of them the application knows of. */
+  /** Splits revoked partitions into those that the application knows and those that it does not. */
   revoked(partitions: readonly GroupTopicPartition[]): {
     readonly known: readonly GroupTopicPartition[];
     readonly unheardOf: readonly GroupTopicPartition[];
@@ -60,7 +60,7 @@ export class Arrivals {
     return { known: partitions.filter((one) => !unheardOf.includes(one)), unheardOf };
   }
 
-  /** Everything is lost: what the application knows of it. */
+  /** Called when all partitions are lost. Returns those that the application knows. */
   lost(partitions: readonly GroupTopicPartition[]): readonly GroupTopicPartition[] {
     const known = partitions.filter((one) => !this.#arriving.has(groupPartitionKey(one)) || this.#isResumed(one));
     this.#arriving.clear();
@@ -73,19 +73,19 @@ export class Arrivals {
     this.#arriving.clear();
   }
 
-  /** Fetches the committed offsets of what has been given, for as long as it is owned. */
+  /** Fetches the committed offsets of assigned partitions, retrying as long as they are owned. */
   async #bring(partitions: readonly GroupTopicPartition[]): Promise<void> {
     for (;;) {
       const wanted = partitions.filter((one) => this.#arriving.get(groupPartitionKey(one)) === one);
       if (wanted.length === 0 || this.#isStopped) return;
       const known = await this.#fetchFor(wanted);
       if (known.length === wanted.length) return;
-      // What is left may pass; or its heartbeat brings that it is lost.
+      // The remaining errors are transient, or a heartbeat will report that the partitions are lost.
       await sleep(this.#timers, RETRY_MS);
     }
   }
 
-  /** Hands over what could be fetched, and says which that was. */
+  /** Delivers the partitions whose offsets could be fetched, and returns those offsets. */
   async #fetchFor(wanted: readonly GroupTopicPartition[]): Promise<readonly FetchedOffset[]> {
     try {
       const fetched = await this.#ports.fetch(wanted);

@@ -1,10 +1,9 @@
 /**
- * Calls about one group to its coordinator: the leader of the group's partition of __consumer_offsets.
- * Finds it in what is known of the cluster; where the topic is not known yet, any node is asked, which
- * makes it. Follows a coordinator that moves, also while an attempt is under way, and tries again what may
- * pass, until the time is over.
+ * Calls a group's coordinator, which is the leader of the group's partition of __consumer_offsets. The coordinator is
+ * found in the metadata. If the topic is not known yet, any node is asked, which creates it. Follows coordinator
+ * changes, even during an attempt, and retries transient errors until the timeout.
  *
- * Every call may be sent twice: heartbeats and commits are ordered by what they carry.
+ * Every call is safe to retry, because heartbeats and commits carry their own ordering information.
  */
 import {
   BarnabasError,
@@ -26,24 +25,24 @@ import type { TopicPartition } from '../records.js';
 export type WholeGroupClient = ServiceClient<typeof v1.GroupServiceDefinition>;
 
 /**
- * A WholeGroupClient that does not name what is asked about streams groups alone: programs that have a GroupCalls of their
- * own need not know those calls.
+ * A WholeGroupClient without the calls specific to streams groups, so that applications with their own GroupCalls need
+ * not implement them.
  */
 export type GroupClient = Omit<WholeGroupClient, 'streamsGroupHeartbeat' | 'describeStreamsGroups'>;
 
-/** An answer of GroupService that may say that the whole request was refused. */
+/** A GroupService response, which may carry an error for the whole request. */
 interface GroupAnswer {
   readonly error?: v1.Error | undefined;
 }
 
 export interface GroupCallOptions {
-  /** With its retries. Default default.api.timeout.ms. */
+  /** Includes retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
-  /** For one attempt. Default request.timeout.ms. */
+  /** The timeout for one attempt. Defaults to request.timeout.ms. */
   readonly attemptTimeoutMs?: number;
-  /** Ends the call; it rejects with REQUEST_TIMED_OUT. */
+  /** Cancels the call, which then rejects with REQUEST_TIMED_OUT. */
   readonly signal?: AbortSignal;
-  /** The caller for whom a gateway calls. */
+  /** The caller on whose behalf a gateway calls. */
   readonly onBehalfOf?: Caller | undefined;
 }
 
@@ -56,7 +55,9 @@ export class GroupCalls {
     this.groupId = groupId;
   }
 
-  /** Sends to the coordinator until it answers, refuses for good, or the time is over; rejects with the last failure. */
+  /**
+   * Retries until the coordinator responds, the error is permanent or the timeout expires. Rejects with the last error.
+   */
   async call<T extends GroupAnswer>(
     send: (client: GroupClient, options: CallOptions) => Promise<T>,
     options: GroupCallOptions = {},
@@ -77,7 +78,7 @@ export class GroupCalls {
       const leftMs = deadlineMs - this.#now();
       if (!result.retriable || leftMs <= 0 || isAborted(signal)) throw result;
       await this.#pause(Math.min(leftMs, backoffMs(policy, failures, environment.random)), signal);
-      // One more try could only time out, and hide why the others failed.
+      // Another attempt could only time out, which would hide the real error.
       if (this.#now() >= deadlineMs) throw result;
     }
   }
@@ -121,7 +122,7 @@ export class GroupCalls {
     }
   }
 
-  /** Gives up an attempt at a coordinator that has been succeeded: it may be cut off and never answer. */
+  /** Cancels the attempt if the coordinator is replaced, because the old one may be isolated and never respond. */
   async #send<T>(
     send: (client: GroupClient, options: CallOptions) => Promise<T>,
     { topic, partition }: TopicPartition,
@@ -147,7 +148,7 @@ export class GroupCalls {
     }
   }
 
-  /** The group's partition of __consumer_offsets; makes the topic where it is not there yet. */
+  /** Returns the group's partition of __consumer_offsets, creating the topic if necessary. */
   async #place(deadlineMs: number): Promise<TopicPartition> {
     const { view } = this.#router;
     const leftMs = (): number => Math.max(1, deadlineMs - this.#now());
@@ -163,11 +164,11 @@ export class GroupCalls {
       { timeoutMs },
     );
     const refusal = coordinators[0]?.error;
-    // The topic is there, or is being made: metadata tells of it. Anything else is the caller's.
+    // After success or a retriable error, the topic will appear in the metadata. Other errors go to the caller.
     if (refusal !== undefined && !errorFromProto(refusal).retriable) throw errorFromProto(refusal);
   }
 
-  /** A while, or until more is known of the cluster. */
+  /** Waits for the delay, or until the metadata changes. */
   async #pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
     let stop = (): void => undefined;
     const woken = new Promise<void>((resolve) => {
@@ -188,7 +189,7 @@ export class GroupCalls {
   }
 }
 
-/** It may have been aborted since it was looked at last. */
+/** A function, because the signal may have been aborted since the last check. */
 function isAborted(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true;
 }

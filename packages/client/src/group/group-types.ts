@@ -1,45 +1,45 @@
-/** Members, commits and committed offsets of groups, as users of a Membership see them. */
+/** Types for group members, commits and committed offsets, as seen by users of a Membership. */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { TopicPartition } from '../records.js';
 
-/** A partition that a group was told of. The topic's id tells a recreated topic from the deleted one. */
+/** A partition in a group. The topic id distinguishes a recreated topic from the deleted one. */
 export interface GroupTopicPartition extends TopicPartition {
   readonly topicId: string;
 }
 
-/** Topics by name, a pattern (RE2) that whole names match, or both. */
+/** Topic names, an RE2 pattern that must match the whole name, or both. */
 export interface GroupSubscription {
   readonly topics: readonly string[];
-  /** Empty: none. */
+  /** Empty if there is no pattern. */
   readonly pattern: string;
 }
 
-/** Who the member is now. */
+/** The member's current identity. */
 export interface MemberIdentity {
   readonly memberId: string;
-  /** 0 before it has joined. */
+  /** 0 until the member has joined. */
   readonly memberEpoch: number;
-  /** Counts the member's beginnings, from 1. */
+  /** Starts at 1, and increases each time the member starts over. */
   readonly incarnation: number;
-  /** Empty for members that are not static. */
+  /** Empty unless the member is static. */
   readonly instanceId: string;
-  /** How long the member may be silent, as last told. */
+  /** The session timeout most recently reported by the coordinator. */
   readonly sessionTimeoutMs: number;
 }
 
 /** An offset to commit. */
 export interface OffsetToCommit extends TopicPartition {
-  /** Of the topic that was read; where it is given, the offset is not committed for a recreated topic. */
+  /** The id of the topic that was read. If given, the offset is not committed to a recreated topic. */
   readonly topicId?: string;
   /** The next offset to read. */
   readonly offset: number;
-  /** Of the record before it (KIP-320); -1 or absent if not known. */
+  /** The leader epoch of the preceding record (KIP-320); -1 or absent if unknown. */
   readonly leaderEpoch?: number;
-  /** Kept with the offset, at most offset.metadata.max.bytes. */
+  /** Stored with the offset. Limited to offset.metadata.max.bytes. */
   readonly metadata?: string;
   /**
-   * A copy of what the group has committed in the cluster that this topic mirrors: it does not expire before the topic is
-   * promoted. POLICY_VIOLATION for a topic that is no mirror.
+   * Marks the offset as a copy of the group's commit in the mirror's source cluster. It does not expire until the topic
+   * is promoted. Fails with POLICY_VIOLATION if the topic is not a mirror.
    */
   readonly mirrored?: boolean | undefined;
 }
@@ -48,7 +48,7 @@ export interface OffsetToCommit extends TopicPartition {
 export interface OffsetAndMetadata extends TopicPartition {
   /** The next offset to read. */
   readonly offset: number;
-  /** Of the record before it; -1 if not known. */
+  /** The leader epoch of the preceding record; -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
 }
@@ -56,38 +56,38 @@ export interface OffsetAndMetadata extends TopicPartition {
 /** An offset that a member commits. */
 export interface OffsetOfMember extends OffsetToCommit {
   /**
-   * How often the group has gone back in the partition: as FetchedOffset had it when the member was given the
-   * partition, and one more for each time since. Only more, or a higher offset with as many, takes the place of
-   * what is committed. Absent: as many as are committed.
+   * The group's rewind count for the partition: the value in FetchedOffset when the partition was assigned, plus one
+   * for each rewind since. A commit replaces the stored one only if it has a higher count, or the same count and a
+   * higher offset. Defaults to the stored count.
    */
   readonly rewinds?: number | undefined;
 }
 
 export interface CommitOutcome extends TopicPartition {
-  /** Undefined: it is committed. */
+  /** Undefined if the offset was committed. */
   readonly error: BarnabasError | undefined;
 }
 
-/** How far a partition has been read by its group. */
+/** A group's committed position in a partition. */
 export interface FetchedOffset extends GroupTopicPartition {
-  /** The next offset to read; -1: nothing is committed. */
+  /** The next offset to read; -1 if nothing is committed. */
   readonly offset: number;
-  /** -1: not known. */
+  /** -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
-  /** Milliseconds since the Unix epoch; -1: never. */
+  /** Milliseconds since the Unix epoch; -1 if nothing was ever committed. */
   readonly commitTimestampMs: number;
-  /** How often the group has gone back in it. */
+  /** The number of times that the group has rewound in this partition. */
   readonly rewinds: number;
-  /** It was committed as a copy, and nobody has committed here since. */
+  /** The offset was copied from a mirror's source, and has not been committed in this cluster since. */
   readonly mirrored?: boolean | undefined;
-  /** Nothing is committed, and the group had read a topic of this name that was deleted. */
+  /** Nothing is committed, but the group had consumed a deleted topic of the same name. */
   readonly recreated?: boolean | undefined;
-  /** Why it is not known. */
+  /** The error if the offset could not be fetched. */
   readonly error: BarnabasError | undefined;
 }
 
-/** Key of a partition where topics of one name and different ids must not be mixed up. */
+/** Returns a map key for a partition that distinguishes topics with the same name but different ids. */
 export function groupPartitionKey({ topic, topicId, partition }: GroupTopicPartition): string {
   return `${topicId === '' ? topic : topicId}/${partition}`;
 }

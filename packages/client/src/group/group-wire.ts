@@ -1,4 +1,4 @@
-/** Members, assignments and offsets as GroupService has them. */
+/** Converts members, assignments and offsets to and from GroupService messages. */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { TopicPartition } from '../records.js';
 import { partitionName } from '../records.js';
@@ -11,18 +11,18 @@ import type {
   OffsetOfMember,
 } from './group-types.js';
 
-/** What a member says of itself. */
+/** The description that a member sends to the coordinator. */
 export interface MemberDescription {
   readonly groupId: string;
   readonly instanceId: string;
   readonly rackId: string;
   readonly clientId: string;
   readonly clientHost?: string;
-  /** A node sends the heartbeats for a client. */
+  /** Whether a node sends the heartbeats on behalf of a client. */
   readonly isResumable?: boolean;
   readonly assignor: string;
   readonly rebalanceTimeoutMs: number;
-  /** Partitions that the member can work on now. Where it is undefined, it takes whichever it gets. */
+  /** The partitions that the member is ready to process. If undefined, it accepts any. */
   readonly ready?: () => readonly TopicPartition[] | undefined;
 }
 
@@ -38,7 +38,7 @@ export function heartbeatRequest(member: MemberDescription, heartbeat: Heartbeat
     incarnation,
     enforceRebalance,
     maxWaitMs,
-    // Also later: a member whose place another has taken is told so.
+    // Sent in every heartbeat, so that a member that was replaced finds out.
     instanceId: instanceId === '' ? undefined : instanceId,
     clientId: clientId === '' ? undefined : clientId,
     clientHost,
@@ -103,7 +103,7 @@ export function fetchRequest(
   return { groupId, memberId, memberEpoch, incarnation, partitions: asked, requireStable: false };
 }
 
-/** What became of the commit of this offset. */
+/** Returns the outcome of committing this offset. */
 export function fromOutcome(
   { topic, partition }: TopicPartition,
   result: v1.CommittedOffsetResult | undefined,

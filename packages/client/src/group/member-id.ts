@@ -1,4 +1,4 @@
-/** Ids of members: version 4 UUIDs. */
+/** Generates member ids, which are version 4 UUIDs. */
 import type { Random } from '@barnabas/common';
 
 export function newMemberId(random: Random): string {

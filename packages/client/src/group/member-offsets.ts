@@ -1,13 +1,12 @@
 /**
- * Commits and fetches offsets for a member, or without a member id for a consumer that assigns its
- * partitions itself.
+ * Commits and fetches offsets for a member, or without a member id for a consumer with manually assigned partitions.
  *
  * Invariants:
- *   MO1  one commit is on its way: commits reach the coordinator in the order in which they were asked for
- *   MO2  a commit is sent for the life of the member in which it was asked for, or not at all; and at the epoch at
- *        which it was asked for, however late: a partition that has gone and come back meanwhile refuses it
- *   MO3  a partition that is refused for a reason that may pass is tried again while there is time, without
- *        those that were not; a revoked one is not, so that giving it up never waits for a commit
+ *   MO1  one commit is in flight at a time, so commits reach the coordinator in request order
+ *   MO2  a commit is sent only in the member incarnation in which it was requested, and always with the epoch at that
+ *        time, so it is rejected for a partition that was revoked and reassigned in the meantime
+ *   MO3  only the partitions that failed with a transient error are retried, until the timeout; a revoked partition
+ *        is not, so releasing it never waits for a commit
  */
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -21,26 +20,26 @@ import type { CommitOutcome, FetchedOffset, MemberIdentity, OffsetOfMember } fro
 import { commitRequest, fetchRequest, fromOutcome, fromWireOffset } from './group-wire.js';
 
 export interface CommitOptions {
-  /** With retries. Default default.api.timeout.ms. */
+  /** Includes retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
-  /** Commit them with this transaction. Default: now. */
+  /** Commits the offsets in this transaction. By default they take effect immediately. */
   readonly transaction?: v1.OffsetTransaction | undefined;
 }
 
 export type PartitionToFetch = TopicPartition & { readonly topicId?: string };
 
 export interface MemberPorts {
-  /** Undefined while there is no member that could commit. */
+  /** Returns undefined while there is no member that could commit. */
   identity(): MemberIdentity | undefined;
-  /** A heartbeat would explain a refusal: have it sent. */
+  /** Triggers a heartbeat, whose response will explain an error. */
   ask(): void;
 }
 
-/** The identity of a consumer that is no member. */
+/** The identity of a consumer that is not a member. */
 const NO_ID: MemberIdentity = { memberId: '', memberEpoch: -1, incarnation: 0, instanceId: '', sessionTimeoutMs: 0 };
 export const NOBODYS_MEMBER: MemberPorts = { identity: () => NO_ID, ask: () => undefined };
 
-/** Before an epoch that proved old is looked at again. */
+/** Delay before rechecking an epoch that was rejected as stale. */
 const RETRY_MS = 100;
 
 export class MemberOffsets {
@@ -56,10 +55,10 @@ export class MemberOffsets {
   }
 
   /**
-   * Behind every commit before. Resolves with what became of each offset, in order: UNKNOWN_TOPIC_ID and
-   * UNKNOWN_TOPIC_OR_PARTITION where the topic has been deleted, or the coordinator had not heard of it when the
-   * time was over. Rejects when nothing of it was done: UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH (the
-   * membership is over), INVALID_REQUEST, and whatever lasts longer than the time given.
+   * Commits after all earlier commits, and resolves with each offset's outcome, in order. The outcome is
+   * UNKNOWN_TOPIC_ID or UNKNOWN_TOPIC_OR_PARTITION if the topic was deleted, or if the coordinator had not learned of
+   * it by the timeout. Rejects if the whole commit failed: with UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH (the
+   * membership has ended), INVALID_REQUEST, or any error that outlasts the timeout.
    */
   commit(offsets: readonly OffsetOfMember[], options: CommitOptions = {}): Promise<readonly CommitOutcome[]> {
     if (offsets.length === 0) return Promise.resolve([]);
@@ -71,12 +70,12 @@ export class MemberOffsets {
     const run = this.#turn(before, deadlineMs).then(async () =>
       this.#again(await attempt(offsets), offsets, deadlineMs, attempt),
     );
-    // Also where this one gives up before its turn.
+    // The next commit must wait for earlier ones even if this one times out in the queue.
     this.#last = Promise.allSettled([before, run]).then(() => undefined);
     return run;
   }
 
-  /** Resolves when the commits before are through; rejects where the time is over first. */
+  /** Resolves when the earlier commits have finished, and rejects if the timeout expires first. */
   #turn(before: Promise<unknown>, deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#router.environment.timers.after(Math.max(0, deadlineMs - this.#now()), () =>
@@ -103,7 +102,7 @@ export class MemberOffsets {
     return offsets.map((offset, index) => fromOutcome(offset, results[index]));
   }
 
-  /** Tries what may pass again, until nothing of it is left or the time is over. */
+  /** Retries the offsets with transient errors until none remain or the timeout expires. */
   async #again(
     outcomes: CommitOutcome[],
     offsets: readonly OffsetOfMember[],
@@ -128,7 +127,7 @@ export class MemberOffsets {
     }
   }
 
-  /** Which of them to try again. Of those that are gone the outcome says so. */
+  /** Returns the indexes to retry, and updates the outcomes of deleted partitions. */
   async #retriable(outcomes: CommitOutcome[], offsets: readonly OffsetOfMember[]): Promise<number[]> {
     const look = async ({ topic, partition, error }: CommitOutcome, index: number): Promise<number | undefined> => {
       if (error?.retriable !== true) return undefined;
@@ -141,21 +140,21 @@ export class MemberOffsets {
   }
 
   /**
-   * The coordinator does not know the partition, and neither do we: it was deleted. If only the coordinator
-   * does not, it is behind: topics that are just made, or grown, come to it later than to the member.
+   * Whether the partition was deleted, meaning that neither the coordinator nor this client knows it. If only the
+   * coordinator does not, its metadata is stale: it may learn of new topics and partitions later than the member.
    */
   async #isGone({ topic, topicId = '', partition }: OffsetOfMember): Promise<boolean> {
     try {
       const options = { timeoutMs: RETRY_MS, allowAutoTopicCreation: false };
       const known = await this.#router.view.ensureTopic(topic, options);
-      // Partitions of a topic that lives do not go: one that is missing has not been heard of yet, or never was there.
+      // An existing topic never loses partitions, so a missing one is either not known yet or never existed.
       return topicId === '' ? known.partitions[partition] === undefined : known.topicId !== topicId;
     } catch (thrown) {
       return toBarnabasError(thrown).errorName === 'UNKNOWN_TOPIC_OR_PARTITION';
     }
   }
 
-  /** How far the group has read these, in order; refused to a member that has been fenced. */
+  /** Fetches the group's committed offsets, in order. Rejects if the member has been fenced. */
   async fetch(
     partitions: readonly PartitionToFetch[],
     timeoutMs = this.#router.options.defaultApiTimeoutMs,
@@ -169,7 +168,7 @@ export class MemberOffsets {
     return offsets.map(fromWireOffset);
   }
 
-  /** Calls at the member's epoch; again where that has moved meanwhile. */
+  /** Makes a call with the member's epoch, and retries if the epoch changed in the meantime. */
   async #atEpoch<T>(
     asker: MemberIdentity | undefined,
     deadlineMs: number,

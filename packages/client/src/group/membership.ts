@@ -1,12 +1,12 @@
 /**
- * One membership in a group: drives a Member by timers and calls, so that heartbeats depend on no code of the
- * application, only on the event loop's turning; tells its listener what comes and goes; commits.
+ * One group membership. Drives a Member with timers and calls, so that heartbeats depend only on the event loop and not
+ * on application code. Notifies its listener of assignment changes, and commits offsets.
  *
- * Owns: when calls are made. Does not own: what is said (core/member.ts), who coordinates (group-calls.ts), in
- * which order commits go (member-offsets.ts), which partitions the listener knows of (arrivals.ts), what is
- * done with them (the listener).
+ * It decides when calls are made. Other modules own their content (core/member.ts), coordinator lookup
+ * (group-calls.ts), commit order (member-offsets.ts), and which partitions the listener knows (arrivals.ts). The
+ * listener processes the partitions.
  *
- * After `left`, `onFatal` or `abandon` the listener hears nothing more.
+ * The listener receives no calls after `left`, `onFatal` or `abandon`.
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
@@ -33,50 +33,55 @@ import type { CommitOptions, PartitionToFetch } from './member-offsets.js';
 export interface MembershipOptions {
   readonly groupId: string;
   readonly topics: readonly string[];
-  /** RE2, for whole names; empty: none. */
+  /** An RE2 pattern that must match the whole name; empty for none. */
   readonly pattern: string;
-  /** group.instance.id; empty: not a static member. */
+  /** group.instance.id; empty unless the member is static. */
   readonly instanceId: string;
   readonly rackId: string;
   readonly clientId: string;
-  /** Where the client is, where a node speaks for it; absent: the coordinator sees for itself. */
+  /** The client's host, if a node acts on its behalf. If absent, the coordinator uses the caller's address. */
   readonly clientHost?: string;
-  /** Empty: the group's. */
+  /** If empty, the group's assignor is used. */
   readonly assignor: string;
-  /** Partitions that this member can work on now. Where it is undefined, it takes whichever it gets. */
+  /** The partitions that this member is ready to process. If undefined, it accepts any. */
   readonly ready?: () => readonly TopicPartition[] | undefined;
-  /** How long the application may take to give partitions up (max.poll.interval.ms). */
+  /** How long the application may take to release partitions (max.poll.interval.ms). */
   readonly rebalanceTimeoutMs: number;
-  /** Another node may take the member id over: a node that speaks for a client says true. Default false. */
+  /** Whether another node may take over the member id. Set by nodes that act for a client. Default false. */
   readonly isResumable?: boolean;
   readonly resume?: ResumedMember | undefined;
-  /** The identity to join with, where the client has chosen one. Not used with `resume`. */
+  /** The identity to join with, if the client chose one. Not used with `resume`. */
   readonly joinAs?: Pick<ResumedMember, 'memberId' | 'incarnation'> | undefined;
   /**
-   * Where a node speaks for a client: resolves once the client has been heard of, which may be never. No heartbeat goes
-   * before that, so that a session counts from when the client was last there, and not from when this node noticed.
+   * For a node that acts for a client: resolves once the client shows signs of life, which may be never. No heartbeat
+   * is sent before then, so the session counts from the client's last activity and not from when this node noticed.
    */
   readonly isThere?: () => Promise<void>;
 }
 
 export interface MembershipListener {
-  /** Also after a membership was lost and the member has joined again. */
+  /** Called on joining, including on rejoining after the membership was lost. */
   onJoined(identity: MemberIdentity): void;
-  /** The member's epoch is another: what a membership is resumed with. */
+  /** Called when the member epoch changes. The identity is needed to resume the membership. */
   onEpoch?(identity: MemberIdentity): void;
-  /** A heartbeat has come to an end. */
+  /** Called when a heartbeat completes. */
   onHeard?(): void;
-  /** Of a membership that is resumed also what it has owned before and still does. Owned from now on, and how far each has been read, in the same order. */
+  /**
+   * Called with newly owned partitions and their committed offsets, in the same order. For a resumed membership, this
+   * includes the partitions that it already owned and keeps.
+   */
   onAssigned(partitions: readonly GroupTopicPartition[], committed: readonly FetchedOffset[]): void;
-  /** Stop; say `released` when done. After the grace they are given up without it. */
+  /** Stop processing these partitions, then call `released`. They are released anyway when the grace period ends. */
   onRevoked(partitions: readonly GroupTopicPartition[], graceMs: number): void;
-  /** Another member may own them already; this one joins again by itself. */
+  /** Another member may already own the partitions. This member rejoins automatically. */
   onLost(partitions: readonly GroupTopicPartition[], error: BarnabasError): void;
-  /** Another member has the group.instance.id: joining is tried again until its session is over. Said once. */
+  /**
+   * Called once if another member has the group.instance.id. Joining is retried until that member's session expires.
+   */
   onWaiting?(error: BarnabasError): void;
-  /** What `subscribe` asked for: the membership goes on, with this subscription. */
+  /** The subscription passed to `subscribe` was rejected. The membership continues with this one. */
   onRefused(error: BarnabasError, subscription: GroupSubscription): void;
-  /** The membership is over, everything is gone. */
+  /** The membership has ended, and all partitions are lost. */
   onFatal(error: BarnabasError): void;
 }
 
@@ -93,7 +98,7 @@ export class Membership {
   #isDraining = false;
   #isSilent = false;
   #whenLeft: (() => void) | undefined;
-  /** The leave of a fenced member id, until it is answered. */
+  /** The in-flight leave request of a fenced member id. */
   #farewell: Promise<void> | undefined;
 
   constructor(router: ClusterRouter, options: MembershipOptions, listener: MembershipListener) {
@@ -131,14 +136,14 @@ export class Membership {
     return this.#member.acceptedTopics;
   }
 
-  /** It has joined, and neither left nor been fenced since. */
+  /** The member has joined, and has neither left nor been fenced since. */
   get isMember(): boolean {
     return this.#member.isMember;
   }
 
   /**
-   * Whether the partitions are its own still, as far as can be known. If not (this process has stood still for longer
-   * than a session) it asks, and `onHeard` follows: until then nothing more should be made of them.
+   * Whether the member is confident that it still owns its partitions. If not (the process stalled for longer than a
+   * session), this sends a heartbeat, and processing should pause until `onHeard`.
    */
   get isSure(): boolean {
     if (!this.#member.isInDoubt(this.#now())) return true;
@@ -155,27 +160,30 @@ export class Membership {
     this.#step(() => this.#member.subscribe({ topics, pattern }, this.#now()));
   }
 
-  /** The application works on these no more. */
+  /** Reports that the application has released these partitions. */
   released(partitions: readonly TopicPartition[]): void {
     this.#step(() => this.#member.released(partitions, this.#now()));
   }
 
-  /** Asks for another look at the assignment. */
+  /** Asks the coordinator to recompute the assignment. */
   enforceRebalance(): void {
     this.#step(() => this.#member.enforceRebalance(this.#now()));
   }
 
-  /** Commits for this member at its epoch, behind every commit before: see MemberOffsets. */
+  /** Commits with this member's epoch, after all earlier commits; see MemberOffsets. */
   commit(offsets: readonly OffsetOfMember[], options?: CommitOptions): Promise<readonly CommitOutcome[]> {
     return this.#offsets.commit(offsets, options);
   }
 
-  /** How far the group has read these; refused to a member that has been fenced. */
+  /** Fetches the group's committed offsets. Rejects if the member has been fenced. */
   fetchOffsets(partitions: readonly PartitionToFetch[], timeoutMs?: number): Promise<readonly FetchedOffset[]> {
     return this.#offsets.fetch(partitions, timeoutMs);
   }
 
-  /** Leaves the group: everything is given up as this is called. Resolves when the coordinator knows, or the time is over. */
+  /**
+   * Leaves the group, giving up all partitions immediately. Resolves when the coordinator confirms or the timeout
+   * expires.
+   */
   async leave(timeoutMs: number): Promise<void> {
     this.#silence();
     const left = new Promise<void>((resolve) => {
@@ -188,7 +196,7 @@ export class Membership {
     timer.cancel();
   }
 
-  /** Says nothing to the coordinator: the session runs, and another node may resume the member. */
+  /** Stops without notifying the coordinator. The session keeps running, and another node may resume the member. */
   abandon(): void {
     this.#silence();
     this.#step(() => this.#member.abandon());
@@ -298,8 +306,8 @@ export class Membership {
   }
 
   /**
-   * The coordinator rejects the leave if the member continues on a later stream. This one is then a leftover of a broken
-   * connection: by joining again it would take partitions from its own client, and nobody would read them.
+   * The coordinator rejects the leave if the member continues on a later stream. This stream is then left over from a
+   * broken connection: by rejoining it would take partitions from its own client, and nobody would read them.
    */
   async #sayFarewell(heartbeat: Heartbeat): Promise<void> {
     try {
@@ -314,9 +322,9 @@ export class Membership {
     }
   }
 
-  /** Until whom this is for has been heard of; rejects when the heartbeat is broken off, or its patience is over. */
+  /** Waits for a sign of life from the client. Rejects if the heartbeat is cancelled or times out. */
   async #whenThere(isThere: () => Promise<void>, { kind, patienceMs }: Heartbeat, signal: AbortSignal): Promise<void> {
-    // He has said that he goes.
+    // The client itself asked to leave.
     if (kind === 'leave') return;
     await new Promise<void>((resolve, reject) => {
       const giveUp = (): void => reject(notHeardOf(this.#calls.groupId));
@@ -341,7 +349,7 @@ export class Membership {
     });
   }
 
-  // --- what comes and goes ---
+  // --- assignment changes ---
 
   #revoke(partitions: readonly GroupTopicPartition[], graceMs: number): void {
     const { known, unheardOf } = this.#arrivals.revoked(partitions);
@@ -355,7 +363,7 @@ export class Membership {
     this.#listener.onFatal(error);
   }
 
-  /** The listener hears nothing more. */
+  /** Stops all calls to the listener. */
   #silence(): void {
     this.#isSilent = true;
     this.#arrivals.stop();

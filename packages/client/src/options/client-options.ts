@@ -1,4 +1,4 @@
-/** Options of a client as a whole. */
+/** Client-wide options. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ClientInterceptor, ClientTls, Connector, Environment, SecuritySettings } from '@barnabas/rpc';
 import { CONNECTION_OPTIONS } from './connection-options.js';
@@ -7,34 +7,41 @@ import { flag, illegalOption, listOfObjects, optional, resolveOptions, such, tex
 import type { OptionTable } from './option-table.js';
 
 export interface ClientOptions extends Partial<ConnectionOptions> {
-  /** `host:port` of gateways or brokers, as a list or with commas between. Default 127.0.0.1:7600 (bootstrap.servers). */
+  /**
+   * The `host:port` addresses of gateways or brokers, as an array or a comma-separated string. Default 127.0.0.1:7600
+   * (bootstrap.servers).
+   */
   readonly bootstrap?: string | readonly string[];
-  /** Tells servers and their logs who is calling. Default empty (client.id). */
+  /** Identifies the application to servers and in their logs. Default empty (client.id). */
   readonly clientId?: string | undefined;
-  /** Adds headers to every call: credentials, trace ids. Not together with `connector`. */
+  /**
+   * Interceptors that add headers, such as credentials or trace ids, to every call. Cannot be combined with
+   * `connector`.
+   */
   readonly interceptors?: readonly ClientInterceptor[];
-  /** Talk TLS. Not together with `connector` or `security`. */
+  /** Enables TLS. Cannot be combined with `connector` or `security`. */
   readonly tls?: ClientTls | undefined;
-  /** Opens connections instead of the client's own: for roles in the same process, and tests. The client does not close it. */
+  /** Replaces the client's own connector, for roles in the same process and for tests. The client does not close it. */
   readonly connector?: Connector | undefined;
   /**
-   * Logger, metrics, clock, timers and randomness, or some of them. Without a logger, warnings of what the client waits for
-   * go to standard error. Default the system's, without logs and metrics.
+   * Overrides any of the logger, metrics, clock, timers and random source. Without a logger, warnings about what the
+   * client is waiting for go to standard error. Default the system's, without logs and metrics.
    */
   readonly environment?: Partial<Environment> | undefined;
   /**
-   * TLS and credentials under the keys of Kafka's clients: `{ 'security.protocol': 'SASL_SSL', 'ssl.truststore.location':
-   * 'ca.pem', 'sasl.username': 'alice', 'sasl.password': '…' }`. Not together with `connector`.
+   * TLS and authentication settings, using Kafka's client keys: `{ 'security.protocol': 'SASL_SSL',
+   * 'ssl.truststore.location': 'ca.pem', 'sasl.username': 'alice', 'sasl.password': '…' }`. Cannot be combined with
+   * `connector`.
    */
   readonly security?: SecuritySettings | undefined;
   /**
-   * Tell the cluster this client's metrics, if an operator has asked for them. Default true, but false with `connector`
-   * (enable.metrics.push).
+   * Push this client's metrics to the cluster if an operator has subscribed to them. Default true, but false with
+   * `connector` (enable.metrics.push).
    */
   readonly enableMetricsPush?: boolean | undefined;
 }
 
-/** An earlier name of ClientOptions. */
+/** An alias of ClientOptions, kept for compatibility. */
 export type AllClientOptions = ClientOptions;
 
 type Resolved = Omit<Required<ClientOptions>, 'bootstrap'> & { readonly bootstrap: readonly string[] };

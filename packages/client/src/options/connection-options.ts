@@ -1,36 +1,47 @@
 /**
- * Options of how a client finds and talks to a cluster, common to producers, consumers and admin.
- * Times are milliseconds, sizes bytes. Names are Kafka's in camel case, defaults Kafka's.
+ * Connection options, shared by producers, consumers and admin. Times are in milliseconds and sizes in bytes. Names are
+ * Kafka's in camel case, and defaults match Kafka's.
  */
 import { integer, oneOf } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
 /**
- * Where requests for a partition go. `leaders`: straight to the broker that leads it, found by
- * metadata; a broker that cannot be reached at its advertised address is served through the
- * bootstrap addresses for a while, with a warning. `bootstrap`: everything goes to the bootstrap
- * addresses, which must be gateways: for networks that do not reach the brokers.
+ * How requests for a partition are routed. With `leaders`, they go directly to the partition's leader, as found in the
+ * metadata. If a broker is unreachable at its advertised address, the client logs a warning and temporarily routes
+ * through the bootstrap addresses. With `bootstrap`, all requests go to the bootstrap addresses, which must be
+ * gateways. Use it on networks that cannot reach the brokers.
  */
 export type Route = 'leaders' | 'bootstrap';
 
 export interface ConnectionOptions {
-  /** `leaders`: requests go straight to the brokers that lead partitions. `bootstrap`: all go to the bootstrap addresses, which must be gateways. Default `leaders`. */
+  /**
+   * With `leaders`, requests go directly to partition leaders. With `bootstrap`, all requests go to the bootstrap
+   * addresses, which must be gateways. Default `leaders`.
+   */
   readonly route: Route;
-  /** How long to wait for one answer before the request counts as lost. ms, default 30,000 (request.timeout.ms). */
+  /** How long to wait for a response before the request is considered lost. ms, default 30,000 (request.timeout.ms). */
   readonly requestTimeoutMs: number;
-  /** How long a call of the admin or of a consumer (offsets, for example) may take with its retries. ms, default 60,000 (default.api.timeout.ms). */
+  /**
+   * Timeout for an admin or consumer call, such as an offset lookup, including retries. ms, default 60,000
+   * (default.api.timeout.ms).
+   */
   readonly defaultApiTimeoutMs: number;
-  /** The first pause before a retry; it doubles with each failure. ms, default 100 (retry.backoff.ms). */
+  /** Initial backoff before a retry, doubled after each failure. ms, default 100 (retry.backoff.ms). */
   readonly retryBackoffMs: number;
-  /** The longest pause before a retry. ms, default 1,000 (retry.backoff.max.ms). */
+  /** Maximum backoff before a retry. ms, default 1,000 (retry.backoff.max.ms). */
   readonly retryBackoffMaxMs: number;
-  /** The first pause before a node is tried again; it doubles with each failure. ms, default 50 (reconnect.backoff.ms). */
+  /**
+   * Initial backoff before reconnecting to a node, doubled after each failure. ms, default 50 (reconnect.backoff.ms).
+   */
   readonly reconnectBackoffMs: number;
-  /** The longest pause before a node is tried again. ms, default 1,000 (reconnect.backoff.max.ms). */
+  /** Maximum backoff before reconnecting to a node. ms, default 1,000 (reconnect.backoff.max.ms). */
   readonly reconnectBackoffMaxMs: number;
-  /** How long a node has to answer for the first time. ms, default 10,000 (socket.connection.setup.timeout.ms). */
+  /** How long to wait for a node's first response. ms, default 10,000 (socket.connection.setup.timeout.ms). */
   readonly socketConnectionSetupTimeoutMs: number;
-  /** Metadata older than this is asked for again even where the watch is silent. ms, default 300,000 (metadata.max.age.ms). */
+  /**
+   * Metadata older than this is refreshed, even if the metadata watch has reported no change. ms, default 300,000
+   * (metadata.max.age.ms).
+   */
   readonly metadataMaxAgeMs: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A consumer's options. Times are milliseconds, sizes bytes. Names are Kafka's in camel case,
- * defaults Kafka's.
+ * Consumer options. Times are in milliseconds and sizes in bytes. Names are Kafka's in camel case, and defaults match
+ * Kafka's.
  */
 import { isOffsetReset } from '../consumer/offset-reset.js';
 import type { OffsetReset } from '../consumer/offset-reset.js';
@@ -19,49 +19,87 @@ import {
 import type { OptionTable, OptionType } from './option-table.js';
 
 export interface ConsumerOptions {
-  /** The group whose partitions this consumer shares, and whose offsets it commits. Needed for `subscribe` and commits. Default none (group.id). */
+  /**
+   * The consumer group to join and commit offsets for. Required for `subscribe` and for commits. Default none
+   * (group.id).
+   */
   readonly groupId?: string;
-  /** Makes the consumer a static member: stopped and started again within the session timeout, nothing moves. Unique in the group. Default none (group.instance.id). */
+  /**
+   * Makes the consumer a static member, which keeps its partitions if it restarts within the session timeout. Must be
+   * unique in the group. Default none (group.instance.id).
+   */
   readonly groupInstanceId?: string;
-  /** Which assignor this member prefers, of the cluster's group.consumer.assignors: `uniform`, `range`, or one of the operator's own. Default the group's (group.remote.assignor). */
+  /**
+   * The preferred assignor, from the cluster's group.consumer.assignors: `uniform`, `range`, or a custom one. Default
+   * the group's (group.remote.assignor).
+   */
   readonly groupRemoteAssignor?: string;
-  /** Commit by itself what is done with. Only with a group id. Default true (enable.auto.commit). */
+  /**
+   * Commit the offsets of processed records automatically. Applies only with a group id. Default true
+   * (enable.auto.commit).
+   */
   readonly enableAutoCommit?: boolean;
-  /** How often offsets are committed. ms, default 5,000 (auto.commit.interval.ms). */
+  /** Interval between automatic commits. ms, default 5,000 (auto.commit.interval.ms). */
   readonly autoCommitIntervalMs?: number;
-  /** How long the application may take between two records (or batches) before the consumer leaves the group, and how long it may take to let partitions go. ms, default 300,000 (max.poll.interval.ms). */
+  /**
+   * Maximum time that the application may spend on one record or batch before the consumer leaves the group. Also
+   * limits the time to release revoked partitions. ms, default 300,000 (max.poll.interval.ms).
+   */
   readonly maxPollIntervalMs?: number;
-  /** `read_uncommitted`, or `read_committed`: nothing of transactions that are open. Default `read_uncommitted` (isolation.level). */
+  /**
+   * `read_uncommitted`, or `read_committed` to exclude the records of open and aborted transactions. Default
+   * `read_uncommitted` (isolation.level).
+   */
   readonly isolationLevel?: 'read_uncommitted' | 'read_committed';
-  /** Where to go when there is no position or it is outside of the log: `earliest`, `latest`, `by_duration:PT1H` for records of the last hour, or `none` for an error. Where it is not set, and the next records of a group were deleted, or their topic was and has been made anew, the oldest that are left follow. Default `latest` (auto.offset.reset). */
+  /**
+   * Where to start if there is no position or it is out of range: `earliest`, `latest`, `by_duration:PT1H` for the last
+   * hour's records, or `none` to fail with an error. If the option is not set and the group's next records were
+   * deleted, or their topic was deleted and recreated, reading resumes at the oldest remaining record. Default `latest`
+   * (auto.offset.reset).
+   */
   readonly autoOffsetReset?: OffsetReset;
-  /** What is fetched ahead of the application, in all; each broker may overdraw it by one message. bytes, default 52,428,800 (fetch.max.bytes). */
+  /**
+   * Maximum total size of prefetched data. Each broker may exceed it by one message. bytes, default 52,428,800
+   * (fetch.max.bytes).
+   */
   readonly fetchMaxBytes?: number;
-  /** The largest message of a partition, at most 15 MiB, but always one batch. bytes, default 1,048,576 (max.partition.fetch.bytes). */
+  /**
+   * Maximum size of one fetch message for a partition, up to 15 MiB. A message always holds at least one batch. bytes,
+   * default 1,048,576 (max.partition.fetch.bytes).
+   */
   readonly maxPartitionFetchBytes?: number;
-  /** A leader holds data back until it has this much of a partition, or fetchMaxWaitMs has passed. bytes, default 1 (fetch.min.bytes). */
+  /**
+   * The leader waits until it has this much data for a partition, or until fetchMaxWaitMs has elapsed. bytes, default 1
+   * (fetch.min.bytes).
+   */
   readonly fetchMinBytes?: number;
-  /** How long a leader may hold back less than fetchMinBytes. ms, default 500 (fetch.max.wait.ms). */
+  /** How long the leader may wait for fetchMinBytes to accumulate. ms, default 500 (fetch.max.wait.ms). */
   readonly fetchMaxWaitMs?: number;
   /** Verify the CRC32C of every batch. Default true (check.crcs). */
   readonly checkCrcs?: boolean;
-  /** The most that a compressed batch may expand to. bytes, default 67,108,864. */
+  /** Maximum size of a batch after decompression. bytes, default 67,108,864. */
   readonly maxDecompressedBytes?: number;
-  /** The rack in which the application stands: it is read from replicas there, where brokers have a replica.selector.class. Default none (client.rack). */
+  /**
+   * The application's rack. If the brokers set replica.selector.class, the consumer fetches from replicas in this rack.
+   * Default none (client.rack).
+   */
   readonly clientRack?: string;
-  /** How long a call for offsets may take with its retries. ms, default 60,000 (default.api.timeout.ms). */
+  /** Timeout for an offset request, including retries. ms, default 60,000 (default.api.timeout.ms). */
   readonly defaultApiTimeoutMs?: number;
-  /** Functions that see each batch before the application, and each commit: see ConsumerInterceptor. Default none (interceptor.classes). */
+  /**
+   * Interceptors called for each batch before the application receives it, and for each commit. See
+   * ConsumerInterceptor. Default none (interceptor.classes).
+   */
   readonly interceptors?: readonly ConsumerInterceptor[];
-  /** The most records that one `poll` returns. Default 500 (max.poll.records). */
+  /** Maximum number of records that one `poll` returns. Default 500 (max.poll.records). */
   readonly maxPollRecords?: number;
 }
 
-/** An earlier name of ConsumerOptions. */
+/** An alias of ConsumerOptions, kept for compatibility. */
 export type AllConsumerOptions = ConsumerOptions;
 
 export type ResolvedConsumerOptions = Readonly<Required<ConsumerOptions>> & {
-  /** The application has set auto.offset.reset: it also holds for positions that have fallen out of the log. */
+  /** The application set auto.offset.reset explicitly, so it also applies to positions that fall out of the log. */
   readonly isResetChosen: boolean;
 };
 

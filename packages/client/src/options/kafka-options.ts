@@ -1,4 +1,4 @@
-/** What to do with options of Kafka's clients that are none here. Consulted only for names that no table knows. */
+/** Advice for Kafka client options that do not exist here. Consulted only for names that are in no option table. */
 
 const GIVE_TO_CLIENT = 'it is an option of BarnabasClient';
 const OF_THE_GROUP = 'groups have it: "barnabas configs alter --group GROUP --set consumer.';
@@ -29,21 +29,24 @@ const ANSWERS: Readonly<Record<string, string>> = {
   'metadata.recovery.strategy': 'the bootstrap addresses are always asked again: leave it out',
 };
 
-/** Of the connections that all producers and consumers of a client share. */
+/** Options of the connections, which all producers and consumers of a client share. */
 const CONNECTION =
   /^(metadata\.max\.age|(retry|reconnect)\.backoff(\.max)?|request\.timeout|default\.api\.timeout|socket\.connection\.setup\.timeout)\.ms$|^enable\.metrics\.push$/;
 const SECURITY = /^(security\.protocol|ssl\.|sasl\.)/;
 
-/** `linger.ms` as an option is called here: lingerMs. */
+/** Converts a Kafka key to an option name: `linger.ms` becomes `lingerMs`. */
 export function camelCase(kafkaName: string): string {
   return kafkaName.replace(/[.-](\w)/g, (_, letter: string) => letter.toUpperCase());
 }
 
-/** For a name with dots or in camel case; undefined for what is none of Kafka's, as far as is known here. */
+/**
+ * Returns advice on what replaces a Kafka client option, given in dotted or camel case form. Returns undefined if the
+ * name is not a known Kafka option.
+ */
 export function answerTo(name: string): string | undefined {
   const known = Object.entries(ANSWERS).find(([kafkaName]) => kafkaName === name || camelCase(kafkaName) === name);
   if (known !== undefined) return known[1];
-  // An option is written in one of two ways.
+  // The name may be in either form.
   const dotted = name.replace(/[A-Z]/g, (letter) => `.${letter.toLowerCase()}`);
   if (CONNECTION.test(dotted)) return `${GIVE_TO_CLIENT}, ${camelCase(dotted)}`;
   if (dotted.startsWith('metrics.')) return ANSWERS['metric.reporters'];

@@ -1,17 +1,16 @@
 /**
- * Options as tables: for each its Kafka name, default, and what is allowed. A table is the one place
- * that knows an option's default and limits; the interfaces beside it say what each means.
+ * Option tables, which list each option's Kafka name, default and allowed values. A table is the only source of
+ * defaults and limits; the interface next to it documents the options.
  *
- * Whatever is not in the table, or not allowed by it, is refused when the client is made: an option
- * that is silently ignored costs its user a day.
+ * Unknown options and invalid values are rejected at construction, because a silently ignored option is hard to debug.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { answerTo, camelCase } from './kafka-options.js';
 
-/** What fits into one message of rpc's default limits (16 MiB), with room for its envelope. */
+/** The largest payload that fits in a message under rpc's default limit (16 MiB), leaving space for the envelope. */
 export const MAX_MESSAGE_BYTES = 15 * 1024 * 1024;
 
-/** What values an option takes. */
+/** The values that an option accepts. */
 export interface OptionType<T> {
   /** Completes "must be …". */
   readonly allowed: string;
@@ -19,7 +18,7 @@ export interface OptionType<T> {
 }
 
 export interface OptionSpec<T> {
-  /** Kafka's name of it; undefined for options that Kafka does not have. */
+  /** The Kafka key, or undefined if Kafka has no such option. */
   readonly kafka?: string;
   readonly type: OptionType<T>;
   readonly default: T;
@@ -27,7 +26,7 @@ export interface OptionSpec<T> {
 
 export type OptionTable<T> = { readonly [Name in keyof T]-?: OptionSpec<T[Name]> };
 
-/** The given options, checked, with the defaults of the others. */
+/** Validates the given options and fills in defaults for the rest. */
 export function resolveOptions<T extends object>(
   owner: string,
   table: OptionTable<T>,
@@ -43,7 +42,7 @@ export function resolveOptions<T extends object>(
   return Object.freeze(Object.fromEntries(entries)) as Readonly<T>;
 }
 
-/** For a rule between options, and for what only the owner can judge. */
+/** Builds the error for an invalid value, also for rules that span options or that only the owner can check. */
 export function illegalOption(owner: string, name: string, value: unknown, allowed: string): BarnabasError {
   return new BarnabasError('INVALID_CONFIG', `${owner} option ${name} must be ${allowed}, not ${shown(value)}`, {
     option: name,
@@ -69,7 +68,7 @@ function nearestName(name: string, known: readonly string[]): string {
   return ranked[0]?.option ?? '';
 }
 
-/** Levenshtein's distance. */
+/** Levenshtein distance. */
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let i = 1; i <= from.length; i++) {
@@ -83,7 +82,7 @@ function editDistance(from: string, to: string): number {
   return row[to.length] ?? 0;
 }
 
-/** A whole number within limits; the largest allowed 32-bit number unless told otherwise. */
+/** An integer in a range. The default maximum is the largest signed 32-bit integer. */
 export function integer(min: number, max = 2 ** 31 - 1): OptionType<number> {
   return {
     allowed: `a whole number from ${min} to ${max}`,
@@ -101,7 +100,7 @@ export const text: OptionType<string> = {
   accepts: (value): value is string => typeof value === 'string',
 };
 
-/** One of some fixed values. */
+/** One of a fixed set of values. */
 export function oneOf<const V extends readonly (string | number)[]>(...values: V): OptionType<V[number]> {
   return {
     allowed: `one of ${values.join(', ')}`,
@@ -109,7 +108,7 @@ export function oneOf<const V extends readonly (string | number)[]>(...values: V
   };
 }
 
-/** What the type accepts, or nothing. */
+/** A value of the type, or undefined. */
 export function optional<T>(type: OptionType<T>): OptionType<T | undefined> {
   return {
     allowed: type.allowed,
@@ -117,7 +116,7 @@ export function optional<T>(type: OptionType<T>): OptionType<T | undefined> {
   };
 }
 
-/** What a test of your own accepts. */
+/** Any value that satisfies a custom predicate. */
 export function such<T>(allowed: string, test: (value: unknown) => boolean): OptionType<T> {
   return { allowed, accepts: (value): value is T => test(value) };
 }

@@ -1,6 +1,6 @@
 /**
- * A producer's options. Times are milliseconds, sizes bytes. Names are Kafka's in camel case,
- * defaults Kafka's.
+ * Producer options. Times are in milliseconds and sizes in bytes. Names are Kafka's in camel case, and defaults match
+ * Kafka's.
  */
 import type { CompressionType } from '@barnabas/protocol';
 import { COMPRESSION_TYPES, compressionLevel } from '@barnabas/protocol';
@@ -20,71 +20,109 @@ import {
 } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
-/** Which replicas have a record once it is acknowledged: `all`: the in-sync ones, 1: the leader, 0: perhaps none. */
+/**
+ * The replicas that must have a record before it is acknowledged: `all` in-sync replicas, 1 for the leader, 0 for none.
+ */
 export type Acks = 'all' | 1 | 0;
 
 export interface ProducerOptions {
-  /** Which replicas have a record once it is acknowledged: `all`: the in-sync ones, 1: the leader, 0: perhaps none. Default `all` (acks). */
+  /**
+   * The replicas that must have a record before it is acknowledged: `all` in-sync replicas, 1 for the leader, 0 for
+   * none. Default `all` (acks).
+   */
   readonly acks?: Acks;
-  /** How long a record waits for others to share its batch. ms, default 5 (linger.ms). */
+  /** How long to wait for more records to add to a batch. ms, default 5 (linger.ms). */
   readonly lingerMs?: number;
   /**
-   * A batch is sent when it has this size before compression. An idempotent producer lets it grow to 16 times that
-   * while others of its partition wait to be sent. bytes, default 16,384 (batch.size).
+   * A batch is sent when it reaches this size before compression. An idempotent producer lets a batch grow to 16 times
+   * this size while earlier batches of the partition are waiting to be sent. bytes, default 16,384 (batch.size).
    */
   readonly batchSize?: number;
-  /** What batches that are not acknowledged yet may take together; past it `send` waits. bytes, default 33,554,432 (buffer.memory). */
+  /**
+   * Total memory for unacknowledged batches. When it is exhausted, `send` waits. bytes, default 33,554,432
+   * (buffer.memory).
+   */
   readonly bufferMemory?: number;
-  /** How long `send` may wait for buffer memory and for metadata before it rejects. ms, default 60,000 (max.block.ms). */
+  /** How long `send` may wait for buffer memory and metadata before it rejects. ms, default 60,000 (max.block.ms). */
   readonly maxBlockMs?: number;
-  /** The largest request and the largest batch before compression; at most 15 MiB. bytes, default 1,048,576 (max.request.size). */
+  /**
+   * Maximum size of a request, and of a batch before compression, up to 15 MiB. bytes, default 1,048,576
+   * (max.request.size).
+   */
   readonly maxRequestSize?: number;
   /** `none`, `gzip`, `snappy`, `lz4` or `zstd`. Default `none` (compression.type). */
   readonly compressionType?: CompressionType;
-  /** For gzip 1 to 9, for zstd 1 to 22; default the codec's own (compression.gzip.level, compression.zstd.level). */
+  /**
+   * Compression level: 1 to 9 for gzip, 1 to 22 for zstd; default the codec's own (compression.gzip.level,
+   * compression.zstd.level).
+   */
   readonly compressionLevel?: number | undefined;
-  /** From `send` to a record's outcome, retries included. At least lingerMs + requestTimeoutMs. ms, default 120,000 (delivery.timeout.ms). */
+  /**
+   * Maximum time from `send` until a record succeeds or fails, including retries. Must be at least lingerMs +
+   * requestTimeoutMs. ms, default 120,000 (delivery.timeout.ms).
+   */
   readonly deliveryTimeoutMs?: number;
-  /** How long a leader may take to answer before its requests count as lost. ms, default 30,000 (request.timeout.ms). */
+  /**
+   * How long to wait for a leader's response before its requests are considered lost. ms, default 30,000
+   * (request.timeout.ms).
+   */
   readonly requestTimeoutMs?: number;
-  /** How often a batch is sent again within deliveryTimeoutMs. Default 2,147,483,647 (retries). */
+  /** Maximum number of retries of a batch within deliveryTimeoutMs. Default 2,147,483,647 (retries). */
   readonly retries?: number;
   /**
-   * Requests on their way to one leader at once. Order in a partition holds whatever this is: a producer that is not
-   * idempotent has one request a partition on its way, into which it packs all that is ready. Default 5
-   * (max.in.flight.requests.per.connection).
+   * Maximum number of in-flight requests per leader. Order within a partition is preserved at any value: a
+   * non-idempotent producer keeps only one request in flight per partition, and packs all ready batches into it.
+   * Default 5 (max.in.flight.requests.per.connection).
    */
   readonly maxInFlight?: number;
-  /** Retries write no duplicates. Needs acks `all` and maxInFlight of at most 5. Default: on where these allow it (enable.idempotence). */
+  /**
+   * Prevents retries from writing duplicates. Requires acks `all` and maxInFlight of at most 5. Default: on where these
+   * allow it (enable.idempotence).
+   */
   readonly enableIdempotence?: boolean | undefined;
-  /** Chooses partitions; default Kafka's: murmur2 of the key, sticky without one (partitioner.class). */
+  /**
+   * A function that chooses each record's partition; default Kafka's: murmur2 of the key, sticky without one
+   * (partitioner.class).
+   */
   readonly partitioner?: Partitioner | undefined;
-  /** The default partitioner spreads records without keys over all partitions regardless of keys. Default false (partitioner.ignore.keys). */
+  /**
+   * Makes the built-in partitioner ignore keys and distribute all records as if they had none. Default false
+   * (partitioner.ignore.keys).
+   */
   readonly partitionerIgnoreKeys?: boolean;
-  /** The sticky partitioner prefers partitions with fewer batches waiting. Default true (partitioner.adaptive.partitioning.enable). */
+  /**
+   * Makes the sticky partitioner prefer partitions with fewer queued batches. Default true
+   * (partitioner.adaptive.partitioning.enable).
+   */
   readonly partitionerAdaptivePartitioningEnable?: boolean;
-  /** Ask the cluster to create topics it does not know, if it allows that. Default true (allow.auto.create.topics). */
+  /** Create missing topics automatically, if the cluster allows it. Default true (allow.auto.create.topics). */
   readonly allowAutoCreateTopics?: boolean;
-  /** Functions that see each record before it is sent and after its outcome: see ProducerInterceptor. Default none (interceptor.classes). */
+  /**
+   * Interceptors called for each record before it is sent and after it succeeds or fails. See ProducerInterceptor.
+   * Default none (interceptor.classes).
+   */
   readonly interceptors?: readonly ProducerInterceptor[];
   /**
-   * Makes the producer transactional: see Producer.transaction. The same after each restart of the same part of a
-   * service, and no other producer's. Default none (transactional.id).
+   * Makes the producer transactional: see Producer.transaction. The id must be unique to this producer and stable
+   * across restarts. Default none (transactional.id).
    */
   readonly transactionalId?: string | undefined;
   /** How long a transaction may stay open before the cluster aborts it. ms, default 60,000 (transaction.timeout.ms). */
   readonly transactionTimeoutMs?: number;
-  /** The sticky partitioner passes over partitions whose batches have waited for so long to be sent, while there are others. ms, default 0: none (partitioner.availability.timeout.ms). */
+  /**
+   * The sticky partitioner skips a partition whose batches have waited this long to be sent, as long as other
+   * partitions are available. ms, default 0: none (partitioner.availability.timeout.ms).
+   */
   readonly partitionerAvailabilityTimeoutMs?: number;
 }
 
-/** An earlier name of ProducerOptions. */
+/** An alias of ProducerOptions, kept for compatibility. */
 export type AllProducerOptions = ProducerOptions;
 
 type Resolved = Required<ProducerOptions>;
 export type ResolvedProducerOptions = Readonly<Omit<Resolved, 'enableIdempotence'> & { enableIdempotence: boolean }>;
 
-/** A leader remembers the last five batches of a producer; more on their way could not be told from duplicates. */
+/** A leader remembers a producer's last five batches, so it could not detect duplicates with more in flight. */
 export const MAX_IN_FLIGHT_WITH_IDEMPOTENCE = 5;
 
 export const PRODUCER_OPTIONS: OptionTable<Resolved> = {
@@ -123,7 +161,7 @@ export const PRODUCER_OPTIONS: OptionTable<Resolved> = {
   interceptors: { kafka: 'interceptor.classes', type: listOfObjects(), default: [] },
 };
 
-/** What a batch may grow to while its partition's sender is full. */
+/** The size to which a batch may grow while its partition's sender is full. */
 export const extendedBatchSize = ({ batchSize, maxRequestSize }: ResolvedProducerOptions): number =>
   Math.max(batchSize, Math.min(16 * batchSize, maxRequestSize));
 
@@ -137,7 +175,7 @@ export function resolveProducerOptions(given: ProducerOptions): ResolvedProducer
   return Object.freeze({ ...options, deliveryTimeoutMs, enableIdempotence: idempotence(options) });
 }
 
-/** Kafka raises the default silently and refuses a value that was given. */
+/** As in Kafka, the default is raised silently, but an explicit value that is too low is rejected. */
 function checkTimes({ lingerMs, requestTimeoutMs }: Resolved, given: ProducerOptions): void {
   const { deliveryTimeoutMs } = given;
   if (deliveryTimeoutMs === undefined || deliveryTimeoutMs >= lingerMs + requestTimeoutMs) return;

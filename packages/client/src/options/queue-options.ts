@@ -1,27 +1,39 @@
-/** Options of a queue, and of those who work on it. Times are milliseconds. Names are those of Kafka's share groups in camel case. */
+/** Options of a queue and its workers. Times are in milliseconds. Names are Kafka's share group keys in camel case. */
 import { isShareReset } from '@barnabas/protocol';
 import type { ShareReset } from '@barnabas/protocol';
 import { flag, integer, oneOf, optional, resolveOptions, such, text } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
 export interface QueueOptions {
-  /** The share group: those who name the same one share the records. Default the queue's name (group.id). */
+  /** The share group. Consumers with the same group id share the records. Default the queue's name (group.id). */
   readonly groupId?: string | undefined;
-  /** How often a record is delivered before it is given up. Default 5 (group.share.delivery.count.limit). */
+  /** Maximum number of delivery attempts for a record. Default 5 (group.share.delivery.count.limit). */
   readonly deliveryCountLimit?: number;
-  /** How long a record is a consumer's without being renewed. ms, default 30,000 (group.share.record.lock.duration.ms). */
+  /**
+   * How long a consumer holds the lock on a record unless it renews it. ms, default 30,000
+   * (group.share.record.lock.duration.ms).
+   */
   readonly recordLockDurationMs?: number;
-  /** Pause before a released record is delivered again; it doubles with each delivery. ms, default 1,000. */
+  /** Initial backoff before a released record is redelivered, doubled with each delivery. ms, default 1,000. */
   readonly retryBackoffMs?: number;
-  /** The longest such pause. ms, default 60,000. */
+  /** Maximum backoff before a redelivery. ms, default 60,000. */
   readonly retryBackoffMaxMs?: number;
-  /** Where records go that are rejected, given up or expired; `''`: they are dropped. Default the queue's name and `.dead` (errors.deadletterqueue.topic.name). */
+  /**
+   * The dead letter topic, for records that are rejected, expire or reach the delivery limit. Set it to `''` to drop
+   * them. Default the queue's name and `.dead` (errors.deadletterqueue.topic.name).
+   */
   readonly deadLetterTopic?: string | undefined;
-  /** `key`: records with one key one after the other, in order. `none`: no record waits for another. Default `key`. */
+  /**
+   * With `key`, records with the same key are delivered one at a time, in order. With `none`, no record waits for
+   * another. Default `key`.
+   */
   readonly order?: 'key' | 'none';
-  /** Where a new group begins: `earliest`, `latest`, or `by_duration:PT1H` for records of the last hour. Default `earliest` (share.auto.offset.reset). */
+  /**
+   * Where a new group starts: `earliest`, `latest`, or `by_duration:PT1H` for the last hour's records. Default
+   * `earliest` (share.auto.offset.reset).
+   */
   readonly autoOffsetReset?: ShareReset;
-  /** Ask the cluster to create topics it does not know, if it allows that. Default true (allow.auto.create.topics). */
+  /** Create missing topics automatically, if the cluster allows it. Default true (allow.auto.create.topics). */
   readonly allowAutoCreateTopics?: boolean;
 }
 

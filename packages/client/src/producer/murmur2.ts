@@ -5,7 +5,7 @@
 const SEED = 0x9747b28c | 0;
 const M = 0x5bd1e995;
 
-/** A signed 32-bit hash. */
+/** Computes Kafka's murmur2 hash, as a signed 32-bit integer. */
 export function murmur2(data: Uint8Array): number {
   const { length } = data;
   const end = length & ~3;
@@ -20,7 +20,7 @@ export function murmur2(data: Uint8Array): number {
     k ^= k >>> 24;
     hash = Math.imul(hash, M) ^ Math.imul(k, M);
   }
-  // The last one to three bytes, each falling into the next case as in Kafka.
+  // The last one to three bytes. Each case falls through to the next, as in Kafka.
   const rest = length & 3;
   if (rest === 3) hash ^= (data[end + 2] as number) << 16;
   if (rest >= 2) hash ^= (data[end + 1] as number) << 8;
@@ -30,12 +30,12 @@ export function murmur2(data: Uint8Array): number {
   return hash ^ (hash >>> 15);
 }
 
-/** Kafka's Utils.toPositive: clears the sign bit, which is not the absolute value. */
+/** Clears the sign bit, like Kafka's Utils.toPositive. This is not the absolute value. */
 export function toPositive(hash: number): number {
   return hash & 0x7fffffff;
 }
 
-/** The partition of a key: Kafka's BuiltInPartitioner.partitionForKey. */
+/** Returns the partition for a key, like Kafka's BuiltInPartitioner.partitionForKey. */
 export function partitionForKey(key: Uint8Array, partitionCount: number): number {
   return toPositive(murmur2(key)) % partitionCount;
 }

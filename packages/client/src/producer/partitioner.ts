@@ -1,20 +1,23 @@
 /**
- * How a record finds its partition when it names none.
+ * Partitioners, which choose a partition for records that do not specify one.
  *
- * Without a partitioner of its own a producer does as Kafka's: murmur2 of the key; without a key
- * sticky-partitions.ts.
+ * By default a producer behaves like Kafka's: it uses the murmur2 hash of the key, or sticky partitioning
+ * (sticky-partitions.ts) for records without a key.
  */
 import type { ProducerRecord } from '../records.js';
 
-/** A topic as a partitioner sees it. */
+/** The topic information available to a partitioner. */
 export interface PartitionerTopic {
   readonly name: string;
   readonly partitionCount: number;
-  /** Whether the partition has a leader now. */
+  /** Whether the partition currently has a leader. */
   isAvailable(partition: number): boolean;
 }
 
-/** Kafka's RoundRobinPartitioner: each topic's partitions in turn, whatever the keys, without those that have no leader. */
+/**
+ * Like Kafka's RoundRobinPartitioner: cycles through each topic's partitions, ignoring keys and skipping partitions
+ * without a leader.
+ */
 export function roundRobinPartitioner(): Partitioner {
   const last = new Map<string, number>();
   return (_record, _key, topic) => {

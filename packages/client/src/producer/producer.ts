@@ -1,6 +1,6 @@
 /**
- * The producer: records in, promises of where they went out. Batching, memory and waiting are the
- * accumulator's; order, retries and leaders are the senders' and the dispatcher's.
+ * The producer's public facade. The accumulator handles batching, memory and backpressure. The senders and the
+ * dispatcher handle ordering, retries and routing to leaders.
  */
 import type { Counter } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -35,33 +35,41 @@ const ACKS_ON_THE_WIRE: Readonly<Record<Acks, v1.Acks>> = {
   0: v1.Acks.NONE,
 };
 
-// One executor for all promises: a closure a record would cost a third of what sending it does.
+// All promises share one executor: a closure per record would add a third to the cost of sending it.
 let lastResolve: Resolve;
 const capture = (resolve: Resolve): void => {
   lastResolve = resolve;
 };
 
-/** Names are those of Kafka's metrics. */
+/** Producer metrics, named after Kafka's. */
 export interface ProducerMetrics {
-  /** Records acknowledged as `acks` asks. */
+  /** Records acknowledged according to `acks`. */
   readonly recordSendTotal: number;
   /** Records that failed. */
   readonly recordErrorTotal: number;
-  /** Of buffer.memory. */
+  /** The unused part of buffer.memory. */
   readonly bufferAvailableBytes: number;
   readonly bufferTotalBytes: number;
 }
 
+/**
+ * Sends records to topics in batches, with retries, preserving their order within each partition.
+ *
+ * @example
+ * const producer = client.producer({ compressionType: 'zstd' });
+ * const { partition, offset } = await producer.send({ topic: 'orders', key: 'alice', value: '{"total":42}' });
+ * await producer.close();
+ */
 export class Producer {
   readonly #router: ClusterRouter;
   readonly #options: ResolvedProducerOptions;
   readonly #dispatcher: ProduceDispatcher;
   readonly #memory: BufferMemory;
-  /** Of a transactional producer: of its open transaction, or the last one. */
+  /** In a transactional producer, the accumulator of the open or most recent transaction. */
   #accumulator: Accumulator;
   readonly #transactions: Transactions | undefined;
   readonly #conditional: ConditionalSender;
-  /** Appends on a condition that have no outcome yet. */
+  /** Conditional appends in progress. */
   readonly #appending = new Set<Promise<unknown>>();
   readonly #stopListening: () => void;
   readonly #onClosed: () => void;
@@ -71,7 +79,7 @@ export class Producer {
   #failed = 0;
   #closing: Promise<void> | undefined;
 
-  /** Made by BarnabasClient.producer. */
+  /** Use BarnabasClient.producer to create a producer. */
   constructor(router: ClusterRouter, given: AllProducerOptions = {}, onClosed: () => void = () => undefined) {
     const options = traced(resolveProducerOptions(given), router);
     this.#router = router;
@@ -104,11 +112,12 @@ export class Producer {
   }
 
   /**
-   * Sends a record. The promise resolves when the record is acknowledged as `acks` asks, and rejects
-   * with a BarnabasError when it has failed for good; records of a partition are appended in the
-   * order of the calls. Past buffer.memory the record waits; see `writable`.
+   * Sends a record. Resolves when the record is acknowledged according to `acks`, and rejects with a BarnabasError if
+   * it fails permanently. Records for the same partition are appended in call order. If buffer.memory is full, the
+   * record waits; see `writable`.
    *
-   * With a condition it is appended only if that holds, and otherwise rejects with APPEND_CONFLICT: see `append`.
+   * With a condition, the record is appended only if the condition holds. Otherwise the call rejects with
+   * APPEND_CONFLICT; see `append`.
    */
   send(record: ProducerRecord, condition?: AppendCondition): Promise<RecordMetadata> {
     if (condition !== undefined)
@@ -119,10 +128,10 @@ export class Producer {
   }
 
   /**
-   * Appends records of one partition together, or none of them, if the condition holds when the leader appends. Waits
-   * for no other record of this producer, nor they for it. Retries are recognised, so that APPEND_CONFLICT always means
-   * that something else has come. In a transaction the condition is judged with the first record, and a conflict leaves
-   * the transaction to be aborted. Needs acks=all.
+   * Atomically appends records to one partition, if the condition holds when the leader appends them. The append is not
+   * ordered with respect to this producer's other records. Retries are deduplicated, so APPEND_CONFLICT always means
+   * that another write came first. In a transaction, the condition is checked with the first record, and after a
+   * conflict the transaction must be aborted. Requires acks=all.
    */
   async append(records: readonly ProducerRecord[], condition: AppendCondition): Promise<readonly RecordMetadata[]> {
     if (this.#closing !== undefined) throw closed();
@@ -159,7 +168,7 @@ export class Producer {
     return Promise.all(sent);
   }
 
-  /** The transaction says what became of its records, so that each of them need not be awaited. */
+  /** The transaction reports the failure of any of its records, so callers need not await each one. */
   #sendWithin(transactions: Transactions, record: ProducerRecord): Promise<RecordMetadata> {
     try {
       transactions.sending();
@@ -192,8 +201,9 @@ export class Producer {
   }
 
   /**
-   * False: buffer.memory is full. Stop sending and wait for `drained`, or records wait up to max.block.ms and then fail.
-   * Once `drained` has been called, it is also false for a moment after a burst of small records, so that they get sent.
+   * False while buffer.memory is full. Stop sending and await `drained`; otherwise records wait up to max.block.ms and
+   * then fail. Once `drained` has been called, this is also briefly false after a burst of small records, so that they
+   * can be sent.
    */
   get writable(): boolean {
     return this.#accumulator.isWritable;
@@ -204,7 +214,10 @@ export class Producer {
     return this.#accumulator.drained();
   }
 
-  /** Sends what lingers, and resolves when every record sent before has its outcome. Does not reject: `send` tells. */
+  /**
+   * Sends lingering records immediately, and resolves when every earlier record has succeeded or failed. Never rejects:
+   * errors are reported by `send`.
+   */
   async flush(): Promise<void> {
     await Promise.all([this.#accumulator.flush(), Promise.allSettled(this.#appending)]);
   }
@@ -212,9 +225,10 @@ export class Producer {
   // --- transactions; for producers with a transactionalId ---
 
   /**
-   * Runs `work` in a transaction: what it sends becomes visible together when it has resolved, and never where it
-   * throws or something could not be written. Rejects with what went wrong; the next call begins afresh. One at a
-   * time. Without `work` it resolves with an open transaction, to be ended by `commit` or `abort`.
+   * Runs `work` in a transaction. The records that it sends become visible atomically after it resolves. If it throws
+   * or a write fails, the transaction is aborted and the call rejects with the error; the next call starts a new
+   * transaction. Only one transaction may be open at a time. Without `work`, resolves with an open transaction that the
+   * caller must `commit` or `abort`.
    */
   transaction(): Promise<OpenTransaction>;
   transaction<T>(work: (transaction: Transaction) => Promise<T>): Promise<T>;
@@ -240,61 +254,65 @@ export class Producer {
     }
   }
 
-  /** A transaction is open: nothing of it is committed. */
+  /** Whether a transaction is open, in which case none of it is committed yet. */
   get isInTransaction(): boolean {
     return this.#transactions?.isOpen === true;
   }
 
-  /** Kafka's: begins the producer, fences those before it with the same id, and ends what they left open. */
+  /**
+   * As in Kafka: initializes the producer, fences earlier producers with the same id, and ends any transaction they
+   * left open.
+   */
   async initTransactions(): Promise<void> {
     await this.#transactional().init();
   }
 
-  /** Kafka's: what is sent from here on belongs to a transaction. */
+  /** As in Kafka: begins a transaction that includes all records sent from now on. */
   beginTransaction(): void {
     this.#transactional().begin();
   }
 
-  /** Kafka's: commits offsets with the transaction. */
+  /** As in Kafka: commits offsets as part of the transaction. */
   async sendOffsetsToTransaction(offsets: readonly OffsetToCommit[], group: ConsumerGroupMetadata): Promise<void> {
     await sendOffsetsOf(this.#transactional(), this.#router, offsets, group);
   }
 
   /**
-   * Kafka's: rejects, and leaves the transaction to be aborted, where something sent in it could not be written.
-   * `requestDigest` is for nodes that serve Transact: see EndTransactionRequest.
+   * As in Kafka: commits the transaction. If any of its writes failed, rejects, and the transaction must be aborted.
+   * `requestDigest` is for nodes that serve Transact; see EndTransactionRequest.
    */
   async commitTransaction(options?: { readonly requestDigest?: Buffer | undefined }): Promise<void> {
     await this.#transactional().commit(options?.requestDigest);
   }
 
-  /** Kafka's. */
+  /** As in Kafka: aborts the transaction. */
   async abortTransaction(): Promise<void> {
     await this.#transactional().abort();
   }
 
-  /** Kafka's: as `prepare` of an open transaction. */
+  /** As in Kafka: prepares the transaction for a two-phase commit. See `OpenTransaction.prepare`. */
   prepareTransaction(): Promise<string> {
     return this.#transactional().prepare();
   }
 
   /**
-   * Before the first transaction after a crash: commits what was prepared if `state` names it, which is what the other
-   * half of the last commit has kept, and aborts anything else that is open. Resolves with whether it was committed;
-   * undefined: nothing was open.
+   * Recovers a two-phase commit after a crash; call it before the first transaction. `state` is the value that the
+   * other participant stored with its last commit. Commits the prepared transaction if `state` identifies it, and
+   * aborts any other open transaction. Resolves with whether the transaction was committed, or undefined if none was
+   * open.
    */
   async completeTransaction(state?: string): Promise<boolean | undefined> {
     return this.#transactional().complete(state ?? '');
   }
 
-  /** What this producer has done so far. */
+  /** Returns the producer's totals and buffer usage. */
   metrics(): ProducerMetrics {
     const { bufferMemory } = this.#options;
     const totals = { recordSendTotal: this.#sent, recordErrorTotal: this.#failed };
     return { ...totals, bufferAvailableBytes: this.#accumulator.freeBytes, bufferTotalBytes: bufferMemory };
   }
 
-  /** The topic's partitions and their leaders. Waits for a topic that is not known, for max.block.ms at most. */
+  /** Returns the partitions of a topic and their leaders. Waits up to max.block.ms for an unknown topic. */
   async partitionsFor(topic: string): Promise<readonly PartitionMetadata[]> {
     const { maxBlockMs, allowAutoCreateTopics } = this.#options;
     const options = { timeoutMs: maxBlockMs, allowAutoTopicCreation: allowAutoCreateTopics };
@@ -302,8 +320,8 @@ export class Producer {
   }
 
   /**
-   * Refuses new records, waits for those under way (delivery.timeout.ms bounds that) but no longer
-   * than `timeoutMs`, and ends. What is not acknowledged by then fails with REQUEST_TIMED_OUT.
+   * Stops accepting records, waits up to `timeoutMs` for pending ones (which delivery.timeout.ms also limits), and
+   * closes the producer. Records still unacknowledged then fail with REQUEST_TIMED_OUT.
    */
   close(timeoutMs: number = Number.POSITIVE_INFINITY): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
@@ -322,7 +340,7 @@ export class Producer {
     this.#onClosed();
   }
 
-  /** Aborts an open transaction, or waits for its commit, and waits for the outcome of all records. */
+  /** Aborts an open transaction or waits for its commit, then waits until all records have succeeded or failed. */
   async #end(): Promise<void> {
     await this.#transactions?.end();
     await this.flush();
@@ -347,7 +365,7 @@ export class Producer {
       transactionalId,
       transactionTimeoutMs,
       timeoutMs: maxBlockMs,
-      // Sequences begin again with each epoch.
+      // Sequence numbers restart with each epoch.
       open: (identity, isSame) => {
         if (!isSame) this.#accumulator = this.#newAccumulator(new TransactionId(identity));
         this.#accumulator.transactionBegins();
@@ -438,7 +456,7 @@ export class Producer {
   }
 }
 
-/** What other interceptors have done to a record is seen by the last one. */
+/** The tracing interceptor runs last, so that it sees the changes made by the others. */
 function traced(options: ResolvedProducerOptions, { environment }: ClusterRouter): ResolvedProducerOptions {
   const { tracer } = environment;
   if (tracer === undefined) return options;

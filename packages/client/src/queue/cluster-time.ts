@@ -1,6 +1,6 @@
 /**
- * The time by a node's clock, for what the cluster does after a delay: this machine's clock may be wrong. Asked for when it
- * is first needed, and again now and then, for clocks that drift.
+ * The current time by a node's clock, for delays that the cluster enforces, because the local clock may be wrong. It is
+ * fetched on first use and refreshed periodically to correct for drift.
  */
 import { v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -10,21 +10,21 @@ const TIMEOUT_MS = 5_000;
 const REQUEST = { topics: [], allowAutoTopicCreation: false, brokersOnly: true };
 
 export class ClusterTime {
-  /** A node's clock less this process's monotonic one. */
+  /** The node's clock minus this process's monotonic clock. */
   #ahead: number | undefined;
   #askedMs = -Infinity;
   #asking: Promise<void> | undefined;
 
   constructor(private readonly router: Pick<ClusterRouter, 'callAnyNode' | 'environment'>) {}
 
-  /** Resolves at once unless it is asked for the first time: who sends meanwhile waits too, and keeps its place. */
+  /** Waits only during the first fetch. Concurrent senders wait too, which preserves their order. */
   async ready(isNeeded: boolean): Promise<void> {
     const isOld = this.router.environment.clock.monotonic() - this.#askedMs > ASK_EVERY_MS;
     if (isNeeded && isOld) this.#asking ??= this.#ask().finally(() => (this.#asking = undefined));
     if (this.#ahead === undefined) await this.#asking;
   }
 
-  /** After `ready`. */
+  /** Call `ready` first. */
   now(): number {
     const { clock } = this.router.environment;
     return this.#ahead === undefined ? clock.now() : Math.round(clock.monotonic() + this.#ahead);
@@ -39,10 +39,10 @@ export class ClusterTime {
         (channel, call) => channel.client(v1.MetadataServiceDefinition).getMetadata(REQUEST, call),
         { timeoutMs: TIMEOUT_MS },
       );
-      // Nodes of earlier releases do not tell it.
+      // Older nodes do not report their time.
       if (timeMs !== undefined) this.#ahead = timeMs - (startedMs + clock.monotonic()) / 2;
     } catch {
-      // This machine's clock is the best there is; the next record asks again.
+      // Fall back to the local clock. The next record triggers another attempt.
       this.#askedMs = -Infinity;
     }
   }

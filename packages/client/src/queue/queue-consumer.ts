@@ -1,6 +1,6 @@
 /**
- * A consumer of a queue that acknowledges each record by itself: `for await (const record of consumer)`. Records that it
- * has and does not acknowledge go to others when their lock ends, and at once when it closes.
+ * A queue consumer with explicit acknowledgement: `for await (const record of consumer)`. Unacknowledged records are
+ * redelivered to other consumers when their locks expire, or immediately when this consumer closes.
  */
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
@@ -11,8 +11,8 @@ import type { QueueRecord } from './queue-records.js';
 import { ShareLink } from './share-link.js';
 
 /**
- * ACCEPT: the record is done. RELEASE: deliver it again after a pause. REJECT: never deliver it again. RENEW: the
- * lock's time starts again.
+ * ACCEPT marks the record as processed. RELEASE redelivers it after a backoff. REJECT never delivers it again. RENEW
+ * restarts its lock timeout.
  */
 export type AcknowledgeType = 'ACCEPT' | 'RELEASE' | 'REJECT' | 'RENEW';
 
@@ -25,16 +25,17 @@ export interface QueueConsumerParts {
 
 const CLOSE_MS = 5_000;
 
+/** An async iterable of queue records, each of which the application must acknowledge. */
 export class QueueConsumer implements AsyncIterable<QueueRecord> {
   readonly #link: ShareLink;
   #records: QueueRecord[] = [];
-  /** One that is done with may have come again: after its lock has ended, or the stream has broken. */
+  /** The buffer may hold a redelivery of a finished record, after a lock expiry or a broken stream. */
   #mayRepeat = false;
   #news = deferred<void>();
   #failure: BarnabasError | undefined;
   #closing: Promise<void> | undefined;
 
-  /** Made by Queue.consumer. */
+  /** Use Queue.consumer to create a queue consumer. */
   constructor(
     router: ClusterRouter,
     private readonly parts: QueueConsumerParts,
@@ -67,12 +68,12 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
     });
   }
 
-  /** How long a record is this consumer's without RENEW; 0 before the first record. */
+  /** How long this consumer holds a record's lock without RENEW; 0 before the first record. */
   get lockDurationMs(): number {
     return this.#link.lockDurationMs;
   }
 
-  /** Ends when the consumer closes; throws what it cannot go on after. */
+  /** Yields records until the consumer closes. Throws on an unrecoverable error. */
   async *[Symbol.asyncIterator](): AsyncGenerator<QueueRecord, void, undefined> {
     for (;;) {
       if (this.#closing !== undefined) return;
@@ -84,8 +85,9 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
   }
 
   /**
-   * Resolves once it holds, whatever fails later. Rejects with INVALID_RECORD_STATE when the record is not this
-   * consumer's any more: it may be processed again. `reason` goes into the headers of a dead letter.
+   * Acknowledges a record, and resolves once the acknowledgement is durable. Rejects with INVALID_RECORD_STATE if this
+   * consumer no longer holds the record, which may then be processed again. `reason` is added to the headers of a dead
+   * letter.
    */
   acknowledge(
     { topic, partition, offset }: Pick<QueueRecord, 'topic' | 'partition' | 'offset'>,
@@ -95,7 +97,7 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
     return this.#link.acknowledge({ topic, partition, offset, type: v1.AcknowledgeType[type], reason });
   }
 
-  /** What was acknowledged is answered first; the rest is given back, and does not count as delivered. */
+  /** Waits for pending acknowledgements, then returns the remaining records without counting them as delivered. */
   close(timeoutMs = CLOSE_MS): Promise<void> {
     this.#closing ??= this.#link.close(timeoutMs).finally(() => this.parts.onClosed());
     this.#notify();

@@ -1,4 +1,4 @@
-/** Records of queues: what is sent and what is got, and the headers by which queues do more than logs. */
+/** Queue record types, and the headers that implement queue features on top of the log. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ConsumerRecord, ProducerHeaders, ProducerRecord, RecordBytes } from '../records.js';
@@ -8,27 +8,33 @@ export const QUEUE_HEADERS = {
   expiresAt: 'barnabas.expires.at.ms',
   replyTo: 'barnabas.reply.to',
   correlationId: 'barnabas.correlation.id',
-  /** Other share groups pass the record over. */
+  /** Restricts the record to one share group. Other groups skip it. */
   groupId: 'barnabas.group.id',
-  /** Deliveries before the record was written again, so that retention does not delete it before the next one. */
+  /**
+   * The number of deliveries before the record was rewritten to keep retention from deleting it before its next
+   * delivery.
+   */
   deliveryCount: 'barnabas.delivery.count',
 } as const;
 
-/** A record for a queue. */
+/** A record to send to a queue. */
 export interface QueueMessage {
   readonly value: RecordBytes | null;
-  /** Records with the same key are processed in order, one after the other. */
+  /** Records with the same key are processed one at a time, in order. */
   readonly key?: RecordBytes | null;
   readonly headers?: ProducerHeaders;
-  /** Not delivered before so many milliseconds have passed, by the cluster's clock. However long that is, retention leaves the record there. */
+  /**
+   * Delays delivery by this many milliseconds, by the cluster's clock. The record is kept even if the delay exceeds the
+   * topic's retention.
+   */
   readonly delayMs?: number;
-  /** Not delivered before this time, in milliseconds since 1970. */
+  /** The earliest delivery time, in milliseconds since the Unix epoch. */
   readonly deliverAt?: number;
-  /** Not delivered once so many milliseconds have passed: a dead letter then. */
+  /** After this many milliseconds the record is no longer delivered and becomes a dead letter. */
   readonly expiresInMs?: number;
 }
 
-/** A record from a queue. */
+/** A record received from a queue. */
 export interface QueueRecord extends ConsumerRecord {
   /** 1 for the first delivery. */
   readonly deliveryCount: number;
@@ -78,7 +84,7 @@ export function toQueueRecord({ record, deliveryCount }: v1.SharedRecord): Queue
   };
 }
 
-/** As text; undefined where there is none. */
+/** Returns a header's value as a string, or undefined if there is none. */
 export function headerOf({ headers }: Pick<ConsumerRecord, 'headers'>, name: string): string | undefined {
   const value = headers.find(({ key }) => key === name)?.value;
   return value === undefined || value === null ? undefined : Buffer.from(value).toString();

@@ -1,6 +1,6 @@
 /**
- * Runs a handler for each record of a queue, several at a time. A record is accepted when the handler returns, and
- * released when it throws; its lock is renewed for as long as the handler runs.
+ * Runs a handler concurrently for the records of a queue. A record is accepted when the handler returns and released
+ * when it throws. Its lock is renewed while the handler runs.
  */
 import { deferred } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
@@ -12,12 +12,12 @@ import { withTraceContext } from '../trace-context.js';
 import type { QueueConsumer } from './queue-consumer.js';
 import type { QueueRecord } from './queue-records.js';
 
-/** Thrown by a handler: the record can never be processed, and is not to be delivered again. */
+/** Throw this from a handler to reject a record that can never be processed, so that it is not redelivered. */
 export class RejectRecord extends Error {
   override readonly name = 'RejectRecord';
 }
 
-/** What it returns is the answer to a record that asks for one, and ignored otherwise. */
+/** Processes one record. The return value is sent as the reply if the record requests one, and is ignored otherwise. */
 export type QueueHandler = (
   record: QueueRecord,
 ) => Promise<RecordBytes | undefined | void> | RecordBytes | undefined | void;
@@ -30,29 +30,30 @@ export interface QueueWorkerParts {
   readonly logger: Logger;
 }
 
-/** A lock is renewed so many times before it ends. */
+/** Renewals per lock duration. */
 const RENEWALS = 3;
 const FIRST_RENEWAL_MS = 1_000;
 
+/** Runs a handler for each record of a queue, and renews the record's lock while the handler runs. */
 export class QueueWorker {
   readonly #running = new Map<string, { readonly record: QueueRecord; readonly handling: Promise<void> }>();
   readonly #done = deferred<void>();
   #renewal: Timer | undefined;
   #isClosing = false;
 
-  /** Made by Queue.process. */
+  /** Use Queue.process to create a worker. */
   constructor(private readonly parts: QueueWorkerParts) {
     this.#done.promise.catch(() => undefined);
     this.#run().then(this.#done.resolve, this.#done.reject);
     this.#renewLater();
   }
 
-  /** Resolves when the worker is closed; rejects with what it cannot go on after. */
+  /** Resolves when the worker is closed, and rejects on an unrecoverable error. */
   get done(): Promise<void> {
     return this.#done.promise;
   }
 
-  /** Takes no more records, and waits for the handlers that run: at most so long, where it is given. */
+  /** Stops taking records and waits for running handlers, for at most `timeoutMs` if given. */
   async close(timeoutMs?: number): Promise<void> {
     this.#isClosing = true;
     const handled = Promise.allSettled([...this.#running.values()].map(({ handling }) => handling));
@@ -65,7 +66,7 @@ export class QueueWorker {
     for await (const record of this.parts.consumer) {
       if (this.#isClosing) return;
       const key = `${partitionName(record.topic, record.partition)}/${record.offset}`;
-      // After a broken stream it may come again while its handler runs: that one's acknowledgement counts.
+      // After a broken stream, a record may be redelivered while its handler is running. That handler acknowledges it.
       if (this.#running.has(key)) continue;
       const handling = this.#handle(record).finally(() => this.#running.delete(key));
       this.#running.set(key, { record, handling });

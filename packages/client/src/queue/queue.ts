@@ -1,7 +1,4 @@
-/**
- * A queue: a topic whose records any number of workers share, each record accepted or released on its own. The cluster
- * keeps it as a share group, and does all that is done about retries, delays and dead letters.
- */
+/** Queues, which are implemented as share groups. The cluster handles retries, delays and dead letters. */
 import { BarnabasError, v1, shareResetToProto } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { resolveQueueOptions } from '../options/queue-options.js';
@@ -17,21 +14,23 @@ import type { QueueHandler } from './queue-worker.js';
 import { Replies } from './replies.js';
 
 export interface ProcessOptions {
-  /** Records that are worked on at once. Default 10. */
+  /** Maximum number of records processed concurrently. Default 10. */
   readonly concurrency?: number;
-  /** More queues of the same group, served while this one has nothing ready: the first is the most important. */
+  /**
+   * Additional queues of the same group, highest priority first. They are served while this queue has no records ready.
+   */
   readonly lowerPriority?: readonly string[];
 }
 
 export interface ReceiveOptions {
-  /** Records that the consumer may have unacknowledged at once. Default 100. */
+  /** Maximum number of unacknowledged records that the consumer may hold. Default 100. */
   readonly maxRecords?: number;
   /** As in ProcessOptions. */
   readonly lowerPriority?: readonly string[];
 }
 
 export interface QueueRequestOptions {
-  /** For the answer to come. ms, default 30,000. */
+  /** How long to wait for the reply. ms, default 30,000. */
   readonly timeoutMs?: number;
 }
 
@@ -39,6 +38,15 @@ const DEFAULT_CONCURRENCY = 10;
 const DEFAULT_MAX_RECORDS = 100;
 const REQUEST_MS = 30_000;
 
+/**
+ * A topic whose records are shared among any number of workers, and accepted or released individually. The cluster
+ * handles retries, delays and dead letters.
+ *
+ * @example
+ * const queue = client.queue('emails');
+ * queue.process((record) => console.log(record.value?.toString()), { concurrency: 20 });
+ * await queue.send({ value: 'Welcome!', delayMs: 60_000 });
+ */
 export class Queue {
   readonly #options: Readonly<Required<QueueOptions>>;
   readonly #open = new Set<{ close(timeoutMs?: number): Promise<void> }>();
@@ -47,7 +55,7 @@ export class Queue {
   #replies: Replies | undefined;
   #closing: Promise<void> | undefined;
 
-  /** Made by BarnabasClient.queue. */
+  /** Use BarnabasClient.queue to create a queue. */
   constructor(
     private readonly router: ClusterRouter,
     readonly name: string,
@@ -58,7 +66,7 @@ export class Queue {
     this.#time = new ClusterTime(router);
   }
 
-  /** Resolves when the record is safe: then it is processed, or becomes a dead letter. */
+  /** Sends a record, and resolves when it is durably stored. It will then be either processed or dead-lettered. */
   async send(message: QueueMessage): Promise<RecordMetadata> {
     const sender = this.#sender();
     const { delayMs, expiresInMs } = message;
@@ -66,7 +74,7 @@ export class Queue {
     return sender.send(toProducerRecord(this.name, message, this.#time.now()));
   }
 
-  /** Runs the handler for each record: accepts it when the handler returns, and releases it when that throws. */
+  /** Runs the handler for each record. The record is accepted if the handler returns, and released if it throws. */
   process(
     handler: QueueHandler,
     { concurrency = DEFAULT_CONCURRENCY, lowerPriority = [] }: ProcessOptions = {},
@@ -92,14 +100,14 @@ export class Queue {
     return worker;
   }
 
-  /** A consumer that acknowledges by itself. */
+  /** Creates a consumer whose records the application acknowledges explicitly. */
   consumer({ maxRecords = DEFAULT_MAX_RECORDS, lowerPriority = [] }: ReceiveOptions = {}): QueueConsumer {
     const consumer = this.#consume(maxRecords, lowerPriority);
     this.#open.add(consumer);
     return consumer;
   }
 
-  /** Sends a record and resolves with what its handler returns. Rejects with REQUEST_TIMED_OUT. */
+  /** Sends a record and resolves with its handler's reply. Rejects with REQUEST_TIMED_OUT if none arrives in time. */
   async request(message: QueueMessage, { timeoutMs = REQUEST_MS }: QueueRequestOptions = {}): Promise<ConsumerRecord> {
     this.#checkOpen();
     this.#replies ??= new Replies(this.router, `${this.name}.replies`);
@@ -115,7 +123,7 @@ export class Queue {
     return answer;
   }
 
-  /** Handlers that run are waited for, and records that were sent; at most so long, where it is given. */
+  /** Waits for running handlers and pending sends, for at most `timeoutMs` if given, and closes the queue. */
   close(timeoutMs?: number): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
     return this.#closing;

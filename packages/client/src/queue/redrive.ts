@@ -1,6 +1,7 @@
 /**
- * Sends the dead letters of a share group back to the topics that they came from, for that group alone. The letters are read as a share group
- * of their own, `GROUP.redrive`, so that none is sent back by two calls, and a call that breaks off is gone on with.
+ * Sends a share group's dead letters back to their source topics, for that group only. The dead letters are read by a
+ * separate share group, `GROUP.redrive`, so that no two calls resend the same record and an interrupted call can be
+ * resumed.
  */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
@@ -12,7 +13,7 @@ import { QUEUE_HEADERS, headerOf } from './queue-records.js';
 import type { QueueRecord } from './queue-records.js';
 
 const DEAD_LETTER = '__dlq.errors.';
-/** They have had their effect: a letter that has expired would do so again. */
+/** Headers that have already taken effect and are removed. Otherwise an expired record would expire again. */
 const SPENT: ReadonlySet<string> = new Set(
   (['deliverAt', 'expiresAt', 'groupId', 'deliveryCount'] as const).map((name) => QUEUE_HEADERS[name]),
 );
@@ -32,7 +33,9 @@ export interface RedriveParts {
   readonly timeoutMs: number;
 }
 
-/** Resolves with how many there were, once all that were dead at the call are back. */
+/**
+ * Resolves with the number of records resent, once all dead letters that existed at the time of the call are resent.
+ */
 export async function redrive(groupId: string, { router, admin, timeoutMs }: RedriveParts): Promise<number> {
   const [group] = await admin.describe([groupId]);
   const topic = group?.deadLetterTopic ?? '';
@@ -54,7 +57,7 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   let sent = 0;
   const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
   const sendBack = async (letter: QueueRecord): Promise<void> => {
-    // It has died since the call, perhaps once more: it is the next call's.
+    // The record was dead-lettered after this call began, possibly for a second time. Leave it for the next call.
     if (letter.offset >= (endOf.get(letter.partition) ?? 0)) return consumer.acknowledge(letter, 'RELEASE');
     if (headerOf(letter, `${DEAD_LETTER}group`) === groupId) {
       await producer.send(toOriginal(letter, groupId));
@@ -70,7 +73,7 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   try {
     const working = (async () => {
       for await (const letter of consumer) {
-        // What fails is delivered again.
+        // A record that fails is redelivered.
         sendBack(letter).catch(() => consumer.acknowledge(letter, 'RELEASE').catch(() => undefined));
       }
     })();

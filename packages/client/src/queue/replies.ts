@@ -1,4 +1,4 @@
-/** Waits for answers in a reply topic, which all who ask share: each answer names its question. */
+/** Waits for replies in a reply topic that all requesters share. A correlation id matches each reply to its request. */
 import { deferred } from '@barnabas/common';
 import type { Deferred, Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
@@ -30,7 +30,7 @@ export class Replies {
     this.#consumer = new Consumer(router, {});
   }
 
-  /** Resolves once an answer would be seen. */
+  /** Resolves once the consumer is positioned to receive the reply. */
   async expect(timeoutMs: number): Promise<ExpectedReply> {
     const { timers, random } = this.router.environment;
     this.#ready ??= this.#begin(timeoutMs);

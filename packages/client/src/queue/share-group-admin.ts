@@ -1,4 +1,4 @@
-/** Administration of share groups: which there are, how far they are, and where they go on. */
+/** Share group administration: listing groups, describing their progress and changing their offsets. */
 import { errorFromProto, shareResetOf, shareResetToProto, v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import { mapResults } from '../admin/partial-failure.js';
@@ -9,49 +9,49 @@ import { redrive } from './redrive.js';
 
 export interface ShareGroupListing {
   readonly groupId: string;
-  /** Consumers now. */
+  /** The number of connected consumers. */
   readonly consumers: number;
 }
 
 export interface ShareGroupMemberDescription {
   readonly memberId: string;
   readonly clientId: string;
-  /** The most important first. */
+  /** The subscribed topics, highest priority first. */
   readonly topics: readonly string[];
-  /** Records that it has not acknowledged. */
+  /** The number of records that the member has not yet acknowledged. */
   readonly inFlight: number;
 }
 
 export interface ShareGroupPartitionDescription extends TopicPartition {
-  /** All records before it are done with. */
+  /** All records before this offset are finished. */
   readonly startOffset: number;
-  /** Of the log; -1 if unknown. */
+  /** The end offset of the log; -1 if unknown. */
   readonly endOffset: number;
-  /** Records that are not done with; -1 if unknown. */
+  /** The number of unfinished records; -1 if unknown. */
   readonly depth: number;
-  /** Of these: with consumers. */
+  /** The number of unfinished records that consumers currently hold. */
   readonly inFlight: number;
-  /** Of these: waiting for their time, or for a retry. */
+  /** The number of unfinished records that are waiting for their delivery time or a retry. */
   readonly waiting: number;
-  /** When the oldest record was written that consumers have or could have, in milliseconds since 1970; -1: none. */
+  /** The timestamp of the oldest in-flight or deliverable record, in milliseconds since the Unix epoch; -1 if none. */
   readonly oldestTimestamp: number;
 }
 
-/** What the operator sets for a group: it counts before what its consumers ask for. */
+/** Group settings made by an operator. They override the settings that consumers request. */
 export type ShareGroupConfig = Partial<
   Pick<
     Required<QueueOptions>,
     'deliveryCountLimit' | 'recordLockDurationMs' | 'retryBackoffMs' | 'retryBackoffMaxMs' | 'order' | 'autoOffsetReset'
   > & {
     readonly deadLetterTopic: string;
-    /** Whether records of open and aborted transactions are delivered too. */
+    /** Whether records of open and aborted transactions are also delivered. */
     readonly isolationLevel: 'read_committed' | 'read_uncommitted';
-    /** Records of one partition that consumers may have unacknowledged. */
+    /** Maximum number of unacknowledged records per partition. */
     readonly maxRecordLocks: number;
   }
 >;
 
-/** What is in force, and under `config` what the operator has set of it. */
+/** A share group with its effective settings. `config` holds the subset that an operator has set. */
 export interface ShareGroupDescription extends Required<ShareGroupConfig> {
   readonly groupId: string;
   readonly coordinatorId: number;
@@ -61,7 +61,7 @@ export interface ShareGroupDescription extends Required<ShareGroupConfig> {
 }
 
 export interface ShareGroupStart extends TopicPartition {
-  /** The first record that is delivered. */
+  /** The offset of the first record to deliver. */
   readonly startOffset: number;
 }
 
@@ -71,28 +71,29 @@ const ISOLATION_LEVELS = {
   read_uncommitted: v1.IsolationLevel.READ_UNCOMMITTED,
 };
 
-/** group.share.partition.max.record.locks, of brokers that do not say. */
+/** The value of group.share.partition.max.record.locks for brokers that do not report it. */
 const DEFAULT_RECORD_LOCKS = 2_000;
 
 type Stub = ServiceClient<typeof v1.ShareServiceDefinition>;
 
+/** Administers share groups. Obtain it from `Admin.shareGroups`. */
 export class ShareGroupAdmin {
   constructor(
     private readonly router: ClusterRouter,
     private readonly timeoutMs: number,
   ) {}
 
-  /** Rejects where a coordinator does not answer: then groups would be missing. */
+  /** Lists share groups. Rejects if a coordinator does not respond, because the list would be incomplete. */
   async list(): Promise<readonly ShareGroupListing[]> {
     return this.#call(async (stub, options) => {
       const { groups, errors } = await stub.listShareGroups({}, options);
-      // A coordinator that is loading is asked again.
+      // Throwing retries the call while a coordinator is loading.
       if (errors[0] !== undefined) throw errorFromProto(errors[0]);
       return groups;
     });
   }
 
-  /** In the order of the ids. GROUP_ID_NOT_FOUND for one that is not there. */
+  /** Describes groups, in request order. Rejects with GROUP_ID_NOT_FOUND if one does not exist. */
   async describe(groupIds: readonly string[]): Promise<readonly ShareGroupDescription[]> {
     const { groups } = await this.#call(async (stub, options) =>
       settled(await stub.describeShareGroups({ groupIds: [...groupIds] }, options)),
@@ -100,7 +101,10 @@ export class ShareGroupAdmin {
     return mapResults(groups, toDescription);
   }
 
-  /** All before the offsets is done with, all else is delivered again. NON_EMPTY_GROUP for a group with consumers. */
+  /**
+   * Sets start offsets: earlier records count as finished, and all others are delivered again. Rejects with
+   * NON_EMPTY_GROUP if the group has consumers.
+   */
   async alterOffsets(groupId: string, starts: readonly ShareGroupStart[]): Promise<void> {
     const offsets = starts.map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset }));
     await this.#call(async (stub, options) => {
@@ -109,7 +113,9 @@ export class ShareGroupAdmin {
     });
   }
 
-  /** Replaces what was set in this way, for consumers that are there too; makes the group where there is none. */
+  /**
+   * Replaces the operator's settings for a group, including for connected consumers. Creates the group if necessary.
+   */
   async alterConfig(groupId: string, given: ShareGroupConfig): Promise<void> {
     const { order, autoOffsetReset, isolationLevel, maxRecordLocks, ...numbers } = given;
     const config = v1.ShareGroupSettings.create({
@@ -125,7 +131,7 @@ export class ShareGroupAdmin {
     });
   }
 
-  /** Forgets groups and what they are done with. NON_EMPTY_GROUP for one with consumers. */
+  /** Deletes groups and their progress. Rejects with NON_EMPTY_GROUP if a group has consumers. */
   async delete(groupIds: readonly string[]): Promise<void> {
     const { groups } = await this.#call(async (stub, options) =>
       settled(await stub.deleteShareGroups({ groupIds: [...groupIds] }, options)),
@@ -134,14 +140,14 @@ export class ShareGroupAdmin {
   }
 
   /**
-   * Sends the group's dead letters back to the topics that they came from, where no other share group gets them.
-   * Resolves with how many there were. Called again, it sends only new ones.
+   * Sends the group's dead letters back to their source topics, where other share groups skip them. Resolves with the
+   * number of records resent. A later call resends only new dead letters.
    */
   redrive(groupId: string): Promise<number> {
     return redrive(groupId, { router: this.router, admin: this, timeoutMs: this.timeoutMs });
   }
 
-  /** For functions beside this class: see share-group-state.ts. */
+  /** For the functions in share-group-state.ts. */
   static call<T>(groups: ShareGroupAdmin, run: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
     return groups.#call(run);
   }
@@ -154,7 +160,7 @@ export class ShareGroupAdmin {
   }
 }
 
-/** Throws where a coordinator is moving or loading, so that all is asked again. */
+/** Throws if a coordinator is moving or loading, so that the whole call is retried. */
 function settled<T extends { readonly groups: readonly { readonly error?: v1.Error | undefined }[] }>(answer: T): T {
   for (const { error } of answer.groups) {
     const thrown = error === undefined ? undefined : errorFromProto(error);
@@ -194,7 +200,7 @@ function toDescription({
   };
 }
 
-/** Only what was set. */
+/** Includes only the settings that were set explicitly. */
 function toConfig({ order, retryBackoffMs, ...rest }: v1.ShareGroupSettings): ShareGroupConfig {
   const [autoOffsetReset, isolationLevel] = [shareResetOf(rest), isolationOf(rest.isolationLevel)];
   const { deliveryCountLimit, recordLockDurationMs, retryBackoffMaxMs, deadLetterTopic } = rest;

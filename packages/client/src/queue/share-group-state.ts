@@ -1,18 +1,21 @@
 /**
- * All that a share group remembers of its records, from one cluster to another that has the same records at the same
- * offsets. Functions, not methods of ShareGroupAdmin: classes that take a client, such as SchemaSerde, would not take one
- * that was typed by an earlier version.
+ * Copies a share group's complete record state to another cluster that has the same records at the same offsets. These
+ * are functions rather than methods of ShareGroupAdmin, because new methods would stop classes that take a client, such
+ * as SchemaSerde, from accepting a client typed by an earlier version.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Admin } from '../admin/admin.js';
 import { ShareGroupAdmin } from './share-group-admin.js';
 
-/** As messages have it: share_service.proto. */
+/** A share group's record state, as defined in share_service.proto. */
 export type ShareGroupState = v1.ShareGroupState;
 
 type ShareGroups = Pick<Admin, 'shareGroups'>;
 
-/** GROUP_ID_NOT_FOUND where there is no such group. Earlier releases tell only the start offsets. */
+/**
+ * Reads a share group's state. Rejects with GROUP_ID_NOT_FOUND if the group does not exist. Older releases report only
+ * the start offsets.
+ */
 export async function readShareGroupState(admin: ShareGroups, groupId: string): Promise<ShareGroupState> {
   return ShareGroupAdmin.call(admin.shareGroups(), async (stub, options) => {
     try {
@@ -29,7 +32,10 @@ export async function readShareGroupState(admin: ShareGroups, groupId: string): 
   });
 }
 
-/** Makes the group go on where another was; other partitions stay. NON_EMPTY_GROUP for a group with consumers. */
+/**
+ * Restores a share group's state, leaving other partitions unchanged. Rejects with NON_EMPTY_GROUP if the group has
+ * consumers.
+ */
 export async function writeShareGroupState(admin: ShareGroups, state: ShareGroupState): Promise<void> {
   await ShareGroupAdmin.call(admin.shareGroups(), async (stub, options) => {
     const { error } = await stub.writeShareGroupState({ state }, options);

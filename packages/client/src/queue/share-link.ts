@@ -1,8 +1,10 @@
 /**
- * A consumer's stream to its share group, opened again whenever it breaks. Acknowledgements of a millisecond travel together.
+ * A consumer's stream to its share group, reopened whenever it breaks. Acknowledgements made within a millisecond are
+ * batched.
  *
- * The outcome of an ACCEPT is unknown when a stream breaks: it is sent again on the next one, where the coordinator
- * takes it unless another consumer has the record by then. Others are rejected with the stream's error.
+ * When a stream breaks, the outcome of an in-flight ACCEPT is unknown. It is resent on the next stream, and the
+ * coordinator applies it unless another consumer holds the record by then. Other acknowledgements fail with the
+ * stream's error.
  *
  * Behind a proxy that limits the total size of a stream, the stream is drained and closed before that limit, so that no
  * record is delivered twice. The next one is opened only then: two streams would exceed the consumer's concurrency.
@@ -19,18 +21,18 @@ type Stream = MessageStream<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
 
 export interface ShareLinkOptions {
   readonly start: v1.ShareStart;
-  /** Topics that must exist before. */
+  /** Topics that must exist before the stream opens. */
   readonly topics: readonly string[];
   readonly allowAutoTopicCreation: boolean;
   readonly onRecords: (records: readonly v1.SharedRecord[]) => void;
   /**
-   * It will not be delivered again. The coordinator may have done so before it heard of that: where the acknowledgement was
-   * sent on a stream that broke.
+   * The record will not be delivered again. It may already have been redelivered if the acknowledgement was first sent
+   * on a stream that broke.
    */
   readonly onDone: (record: TopicPartition & { readonly offset: number }) => void;
-  /** What was got and not acknowledged is others' now. */
+  /** The stream broke, so unacknowledged records are now available to other consumers. */
   readonly onBroken: () => void;
-  /** It cannot go on. */
+  /** The link has failed permanently. */
   readonly onFailed: (error: BarnabasError) => void;
 }
 
@@ -45,11 +47,13 @@ interface Batch {
   readonly answers: Map<number, Deferred<void>>;
 }
 
-/** A stream is drained when a proxy allows fewer bytes than this: room to acknowledge the records that are held. */
+/**
+ * A stream is drained when a proxy allows fewer bytes than this, which leaves enough to acknowledge the held records.
+ */
 const DRAIN_BELOW_BYTES = 384 * 1024;
 
 export class ShareLink {
-  /** How long a record is this consumer's; 0 before it has started. */
+  /** The record lock duration; 0 until the stream has started. */
   lockDurationMs = 0;
   #stream: Stream | undefined;
   #isClosed = false;
@@ -58,9 +62,9 @@ export class ShareLink {
   readonly #sent = new Map<number, Batch>();
   #waiting: Batch[] = [];
   #isFlushDue = false;
-  /** Records that have come on this stream and are not acknowledged. */
+  /** The number of unacknowledged records received on this stream. */
   #held = 0;
-  /** Of the last stream, which the next one replaces. */
+  /** The member id of the previous stream, which the next stream replaces. */
   #memberId: string | undefined;
   /** Runs while the stream is drained, and ends it if the held records are neither acknowledged nor renewed. */
   #drainTimer: Timer | undefined;
@@ -77,10 +81,10 @@ export class ShareLink {
     let batch = this.#waiting.find(({ request, answers }) => {
       const isSamePlace = request.partition === partition && request.topic === topic;
       const isSameEnd = request.type === type && request.reason === reason;
-      // Only one delivery of a record can be accepted, and the coordinator says which. With one answer for both:
-      //   1. The consumer has a record until its lock ends, or the coordinator moves. The record is delivered to it again.
+      // Only one delivery of a record can be accepted, and the coordinator decides which. If two shared a response:
+      //   1. The record's lock expires, or the coordinator moves, and the record is redelivered to the same consumer.
       //   2. Both handlers return within a millisecond, or while the stream is broken.
-      //   3. The coordinator accepts the record, and both are told that they did it.
+      //   3. The coordinator accepts the record once, but both handlers are told that they succeeded.
       return isSamePlace && isSameEnd && (type === v1.AcknowledgeType.RENEW || !answers.has(offset));
     });
     if (batch === undefined) {
@@ -95,13 +99,13 @@ export class ShareLink {
       batch.request.offsets.push(offset);
       if (type !== v1.AcknowledgeType.RENEW) this.#held -= 1;
     }
-    // Without a record there is nothing to wait for: the coordinator gives out more as soon as it hears.
+    // If no records are held, send now: the coordinator delivers more as soon as it receives the acknowledgements.
     if (this.#held <= 0) this.#flush();
     else this.#flushSoon();
     return answer.promise;
   }
 
-  /** Everything that was acknowledged is answered, or the time is over; then the rest is given back. */
+  /** Waits for pending acknowledgements or the timeout, then returns the remaining records. */
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return;
     const answers = [...this.#waiting, ...this.#sent.values()].flatMap((batch) => [...batch.answers.values()]);
@@ -116,10 +120,10 @@ export class ShareLink {
     if (this.#stream !== undefined) await this.#leave(this.#stream, timeoutMs);
   }
 
-  /** In good order, so that what the consumer has got counts as no delivery. */
+  /** Closes the stream gracefully, so that the records still held do not count as delivered. */
   async #leave(stream: Stream, timeoutMs: number): Promise<void> {
     stream.end();
-    // A coordinator that does not answer need not hold up its client.
+    // An unresponsive coordinator must not block the client.
     const timer = this.router.environment.timers.after(timeoutMs, () => stream.cancel());
     await this.#ended;
     timer.cancel();
@@ -171,7 +175,7 @@ export class ShareLink {
     );
   }
 
-  /** Resolves once the group has taken the consumer in. */
+  /** Resolves once the consumer has joined the group. */
   #open(
     channel: Channel,
     { timeoutMs = 30_000 }: CallOptions,
@@ -193,7 +197,7 @@ export class ShareLink {
           timer.cancel();
           started.resolve(stream);
         } else if (response?.$case === 'records') {
-          // The stream has been closed for renewal: these are returned, and do not count as delivered.
+          // The stream has been closed for renewal. These records are returned and do not count as delivered.
           if (this.#drainTimer !== undefined && this.#stream === undefined) return;
           this.#held += response.records.records.length;
           this.options.onRecords(response.records.records);
@@ -227,7 +231,7 @@ export class ShareLink {
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
-    // One message, and one write of the coordinator, for all that is done by then.
+    // Batch everything acknowledged by then into one message and one coordinator write.
     this.router.environment.timers.after(0, () => {
       this.#isFlushDue = false;
       this.#flush();

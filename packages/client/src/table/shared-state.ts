@@ -1,9 +1,10 @@
 /**
- * A state that many processes share, kept in a compacted topic of one partition: each follows the topic from the first
- * question on, answers from memory, and appends what requests change. None leads: what is appended must follow right behind
- * what it was decided by (docs/protocols/conditional-append.md), and is decided again where another process came first.
+ * State shared by many processes through a compacted topic with one partition. Each process follows the topic from its
+ * first use, serves reads from memory, and appends its changes. There is no leader: an append must directly follow the
+ * records that it was based on (docs/protocols/conditional-append.md), and is recomputed if another process wrote
+ * first.
  *
- * Invariant: the records below `#end` are in the state, and nothing is appended elsewhere than at `#end`.
+ * Invariant: the state contains the records below `#end`, and appends happen only at `#end`.
  */
 import { BarnabasError, conflictOf, toBarnabasError } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -12,13 +13,13 @@ import type { RecordBytes } from '../records.js';
 import { Table } from './table.js';
 
 export interface StateOfRecords {
-  /** `value` null: the key was deleted. `offset` is the record's. */
+  /** Applies the record at `offset`. A null `value` means that the key was deleted. */
   apply(key: Buffer, value: Buffer | null, offset: number): void;
 }
 
-/** What a request changes, by what the records say so far. */
+/** The records that a request appends and its result, computed from the current state. */
 export interface StateDecision<T> {
-  /** Nothing to append: the answer holds at once. */
+  /** The records to append. If there are none, the result is returned immediately. */
   readonly records: readonly { readonly key: RecordBytes; readonly value: RecordBytes | null }[];
   readonly answer: T;
 }
@@ -26,11 +27,11 @@ export interface StateDecision<T> {
 export interface SharedStateParts<S extends StateOfRecords> {
   readonly router: ClusterRouter;
   readonly topic: string;
-  /** The state without any record. */
+  /** Creates the initial, empty state. */
   readonly empty: () => S;
-  /** Resolves when this process knows of the topic. Called before the first record is appended. */
+  /** Creates the topic, and resolves when this process sees it. Called before the first record is appended. */
   readonly makeTopic: () => Promise<void>;
-  /** Called after each change, from the first `read` or `change` on. */
+  /** Called after each change, starting with the first `read` or `change`. */
   readonly onChange?: (state: S) => void;
 }
 
@@ -43,12 +44,13 @@ const PRODUCER_OPTIONS = {
   maxBlockMs: TIMEOUT_MS,
 };
 
+/** State that many processes share through a single-partition compacted topic, updated by conditional appends. */
 export class SharedState<S extends StateOfRecords> {
   readonly #parts: SharedStateParts<S>;
   #producer: Producer | undefined;
   #followed: FollowedTopic<S> | undefined;
   #opening: Promise<FollowedTopic<S>> | undefined;
-  /** One change at a time, so that this process does not race itself. */
+  /** Serializes changes, so that this process does not race with itself. */
   #changing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -56,7 +58,9 @@ export class SharedState<S extends StateOfRecords> {
     this.#parts = parts;
   }
 
-  /** From memory. What is not found there may be new: it is looked for again once all is read that there is. */
+  /**
+   * Reads from memory. If `look` throws a BarnabasError, the data may be new, so it is retried once after catching up.
+   */
   async read<T>(look: (state: S) => T): Promise<T> {
     const followed = await this.#follow();
     if (followed === undefined) return look(this.#parts.empty());
@@ -70,9 +74,9 @@ export class SharedState<S extends StateOfRecords> {
   }
 
   /**
-   * As `change`, for requests that rarely append anything, and therefore need not wait for each other. Every producer
-   * registers its schema when it starts, for example. The state is brought up to date first, since another process may just
-   * have deleted what is asked for. While the topic's leader is unreachable, the state in memory is used.
+   * Like `change`, for requests that rarely append anything and so need not wait for each other. For example, every
+   * producer registers its schema at startup. The state is brought up to date first, because another process may just
+   * have deleted the requested item. While the topic's leader is unreachable, the in-memory state is used.
    */
   async ensure<T>(decide: (state: S) => StateDecision<T>): Promise<T> {
     const followed = await this.#follow();
@@ -88,13 +92,13 @@ export class SharedState<S extends StateOfRecords> {
       const { records, answer } = decide(followed?.state ?? this.#parts.empty());
       if (records.length === 0) return answer;
     } catch (error) {
-      // It may be allowed by what another process has just written.
+      // Another process may just have written something that makes the request valid.
       if (!(error instanceof BarnabasError)) throw error;
     }
     return this.change(decide);
   }
 
-  /** `decide` is called again where another process came first. */
+  /** Appends the records that `decide` returns. `decide` is called again if another process wrote first. */
   change<T>(decide: (state: S) => StateDecision<T>): Promise<T> {
     const changed = this.#changing.then(() => this.#change(decide));
     this.#changing = changed.catch(() => undefined);
@@ -103,7 +107,7 @@ export class SharedState<S extends StateOfRecords> {
 
   async #change<T>(decide: (state: S) => StateDecision<T>): Promise<T> {
     const { router, topic, empty, makeTopic } = this.#parts;
-    // What is refused makes no topic.
+    // A rejected request must not create the topic.
     if (!this.#isThere()) {
       const { records, answer } = decide(empty());
       if (records.length === 0) return answer;
@@ -136,7 +140,7 @@ export class SharedState<S extends StateOfRecords> {
     return this.#parts.router.view.topic(this.#parts.topic) !== undefined;
   }
 
-  /** undefined: there is no topic, and so no record. */
+  /** Returns undefined if the topic does not exist, in which case there are no records. */
   async #follow(): Promise<FollowedTopic<S> | undefined> {
     if (this.#isClosed) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this node is stopping: go on at another');
     if (this.#followed?.works === false) {
@@ -160,7 +164,7 @@ export class SharedState<S extends StateOfRecords> {
   }
 }
 
-/** The topic as a table whose changes make the state. */
+/** Follows the topic as a table and applies its changes to the state. */
 class FollowedTopic<S extends StateOfRecords> {
   readonly state: S;
   readonly #table: Table;
@@ -187,7 +191,7 @@ class FollowedTopic<S extends StateOfRecords> {
     return followed;
   }
 
-  /** Where the next record must come for nothing to be between. */
+  /** The offset that the next record must get if no other write intervenes. */
   get end(): number {
     return this.#end;
   }
@@ -205,9 +209,11 @@ class FollowedTopic<S extends StateOfRecords> {
     return this.#table.current();
   }
 
-  /** Everything below the log end offset is in the state; what is there and is no record counts too. */
+  /**
+   * Waits until the state covers everything below this log end offset, including offsets that hold no visible record.
+   */
   async reached(end: number): Promise<void> {
-    // After an unclean election the log may end before what was read of it, which the table then forgets.
+    // After an unclean election the log may end before the offset already read. The table then discards those rows.
     if (end < this.#end) await this.current();
     else if (end > 0) await this.#table.waitFor({ partition: 0, offset: end - 1 });
     this.#end = end;

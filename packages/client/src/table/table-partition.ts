@@ -1,8 +1,8 @@
 /**
- * One partition of a table: its rows, and how far it has been read. Reads from the start again where the log no longer
- * has what was read of it (records deleted, an unclean election, a recreated topic).
+ * One partition of a table: its rows and read position. It reloads from the start if the log no longer contains the
+ * position (after record deletion, an unclean election or topic recreation).
  *
- * Invariant: rows are what the records below `position` leave, those of aborted transactions left out.
+ * Invariant: the rows are the result of applying the records below `position`, excluding aborted transactions.
  */
 import { decodeRecords, splitBatches, v1 } from '@barnabas/protocol';
 import type { StoredRecord, BarnabasError } from '@barnabas/protocol';
@@ -16,13 +16,13 @@ export interface TableRow {
   readonly key: Buffer;
   readonly value: Buffer;
   readonly partition: number;
-  /** Of the record that wrote it: what a conditional write expects. */
+  /** The offset of the record that wrote the row. Use it as the expected offset of a conditional write. */
   readonly offset: number;
   /** Milliseconds since the Unix epoch. */
   readonly timestamp: number;
 }
 
-/** A row that was written, or deleted: `value` is null then. */
+/** A row that was written or deleted. `value` is null for a deletion. */
 export interface TableChange extends Omit<TableRow, 'value'> {
   readonly value: Buffer | null;
 }
@@ -33,7 +33,7 @@ export interface TablePartitionParts {
   readonly at: TopicPartition;
   readonly timeoutMs: number;
   readonly onChange: (change: TableChange) => void;
-  /** The partition cannot be read any more. */
+  /** Called when the partition can no longer be read. */
   readonly onFailure: (error: BarnabasError) => void;
 }
 
@@ -54,7 +54,7 @@ export class TablePartition {
     this.#parts = parts;
   }
 
-  /** Begins with the oldest record that there is. */
+  /** Starts reading at the oldest available record. */
   async start(): Promise<void> {
     const { router, session, at, timeoutMs } = this.#parts;
     const options = { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs };
@@ -96,7 +96,7 @@ export class TablePartition {
 
   #apply({ key: given, value: stored, offset, timestamp }: StoredRecord): void {
     if (given === null) return;
-    // Copies: a view would keep its whole batch in memory.
+    // Copy the bytes, because a view would retain its whole batch.
     const key = Buffer.from(given);
     const name = rowName(key);
     const place = { key, partition: this.#parts.at.partition, offset, timestamp };
@@ -131,7 +131,7 @@ export class TablePartition {
   }
 }
 
-/** Bytes as a key of a Map. */
+/** Converts a key to a string for use in a Map. */
 export function rowName(key: Buffer): string {
   return key.toString('latin1');
 }

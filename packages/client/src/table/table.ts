@@ -1,8 +1,6 @@
 /**
- * A topic as a table in memory: the last value of each key, kept current. For topics with cleanup.policy=compact, which
- * keep that for good; any number of processes may have the same table, and write to it.
- *
- * Reads committed records. Owns no order between partitions: a row is as its partition says.
+ * An in-memory table of the latest value of each key in a topic. It reads only committed records. There is no ordering
+ * across partitions: each row is determined by its own partition.
  */
 import { deferred } from '@barnabas/common';
 import { BarnabasError, conflictOf, v1 } from '@barnabas/protocol';
@@ -18,8 +16,8 @@ import type { TableChange, TableRow } from './table-partition.js';
 
 export interface TableOptions {
   /**
-   * How long to wait for the table to be current, and for each write to appear in it. ms, default 30,000. If it is set, a
-   * missing topic is waited for as long; otherwise for 5,000 ms.
+   * How long to wait for the table to catch up, and for each write to appear in it. ms, default 30,000. If set, it also
+   * limits the wait for a missing topic, which is otherwise 5,000 ms.
    */
   readonly timeoutMs?: number;
 }
@@ -27,6 +25,16 @@ export interface TableOptions {
 const WINDOW_BYTES = 16 * 1024 * 1024;
 const FETCH = { maxBytes: 1024 * 1024, minBytes: 1, maxWaitMs: 500, isolationLevel: v1.IsolationLevel.READ_COMMITTED };
 
+/**
+ * An in-memory view of the latest value of each key in a topic, kept up to date. Use it with cleanup.policy=compact,
+ * which retains those values indefinitely. Any number of processes may open and write to the same table.
+ *
+ * @example
+ * await client.admin().createTopics([{ name: 'prices', configs: { 'cleanup.policy': 'compact' } }]);
+ * const prices = await client.table('prices');
+ * await prices.set('apple', '0.50');
+ * console.log(prices.get('apple')?.toString());
+ */
 export class Table {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
@@ -38,10 +46,10 @@ export class Table {
   readonly #stopListening: () => void;
   readonly #onClosed: () => void;
   #failure: BarnabasError | undefined;
-  /** How those who wait are told that they wait in vain. */
+  /** The reject functions of pending waits, called if the table fails. */
   readonly #waiting = new Set<(error: BarnabasError) => void>();
 
-  /** Made by BarnabasClient.table, which also opens it. */
+  /** Use BarnabasClient.table, which creates and opens the table. */
   constructor(
     router: ClusterRouter,
     readonly name: string,
@@ -57,16 +65,16 @@ export class Table {
     this.#stopListening = router.onChange(() => this.#followPartitions());
   }
 
-  /** Resolves when the table has everything that was acknowledged before the call. */
+  /** Loads the table, and resolves when it contains every record acknowledged before the call. */
   async open(): Promise<void> {
     const { partitions } = await existingTopic(this.#router, this.name, this.#topicTimeoutMs);
     await Promise.all(partitions.map((_, partition) => this.#begin(partition)));
     await this.current();
   }
 
-  // --- reading: at once, from memory ---
+  // --- reads: synchronous, from memory ---
 
-  /** The row of the key, with its offset; undefined where there is none. */
+  /** Returns the key's row, including its offset, or undefined if there is none. */
   row(key: RecordBytes): TableRow | undefined {
     this.#mustWork();
     const bytes = Buffer.from(key as string);
@@ -85,13 +93,13 @@ export class Table {
     return this.#partitions.reduce((sum, { rows }) => sum + rows.size, 0);
   }
 
-  /** All rows, in no order that means anything. */
+  /** Yields all rows, in unspecified order. */
   *rows(): Generator<TableRow, void, undefined> {
     this.#mustWork();
     for (const { rows } of this.#partitions) yield* rows.values();
   }
 
-  /** Is told of each change from now on, until the returned function is called. */
+  /** Calls the listener for every later change. Returns a function that removes the listener. */
   onChange(listener: (change: TableChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -99,7 +107,10 @@ export class Table {
 
   // --- waiting ---
 
-  /** Resolves when the table has the record at this place, and everything before it: RecordMetadata of any write fits. */
+  /**
+   * Resolves when the table has read the partition up to and including this offset. Accepts the RecordMetadata of any
+   * write.
+   */
   async waitFor({ partition, offset }: Pick<RecordMetadata, 'partition' | 'offset'>): Promise<void> {
     const at = this.#partitions[partition];
     if (at === undefined)
@@ -107,7 +118,7 @@ export class Table {
     await this.#inTime(at.reached(offset + 1));
   }
 
-  /** Resolves when the table has everything that was acknowledged, to whomever, before the call. */
+  /** Resolves when the table contains every record acknowledged to any producer before the call. */
   async current(): Promise<void> {
     this.#mustWork();
     const questions = this.#partitions.map((_, partition) => ({
@@ -122,7 +133,7 @@ export class Table {
     );
   }
 
-  // --- writing: resolves when this table shows it ---
+  // --- writes: resolve when visible in this table ---
 
   set(key: RecordBytes, value: RecordBytes, condition?: AppendCondition): Promise<RecordMetadata> {
     return this.#write(key, value, condition);
@@ -133,9 +144,9 @@ export class Table {
   }
 
   /**
-   * Changes a row whatever others write meanwhile: `change` gets the value as it is, and is called again where another
-   * write came first. It returns the new value, null to delete the row, or undefined to leave it. Needs
-   * key.index.enable on the topic.
+   * Updates a row atomically. `change` receives the current value, and is called again if another write came first. It
+   * returns the new value, null to delete the row, or undefined to leave it unchanged. Requires key.index.enable on the
+   * topic.
    */
   async update(
     key: RecordBytes,
@@ -147,7 +158,7 @@ export class Table {
       const value = change(row?.value);
       if (value === undefined) return undefined;
       try {
-        // What is seen and is no row is a tombstone, or was aborted.
+        // An offset that was seen but has no row is a tombstone or an aborted record.
         return await this.#write(key, value, { expectedLastOffset: Math.max(seen, row?.offset ?? -1) });
       } catch (error) {
         const actual = error instanceof BarnabasError ? conflictOf(error)?.actualOffset : undefined;
@@ -158,7 +169,7 @@ export class Table {
     }
   }
 
-  /** Reads no more; rows stay as they are. */
+  /** Stops reading the topic. The rows are no longer updated. */
   async close(timeoutMs?: number): Promise<void> {
     if (this.#failure === undefined) this.#fail(new BarnabasError('INVALID_REQUEST', `table ${this.name} is closed`));
     this.#stopListening();

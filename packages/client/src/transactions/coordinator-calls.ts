@@ -1,8 +1,8 @@
 /**
- * Calls about one transactional id or share group to its coordinator: the leader of the id's partition of
- * __transaction_state or __share_group_state. Where the topic is not known yet, any node is asked, which makes it.
+ * Calls the coordinator of a transactional id or share group: the leader of the id's partition of __transaction_state
+ * or __share_group_state. If the topic is not known yet, the call goes to any node, which creates it.
  *
- * Every call may be sent twice: the coordinator recognises what it has decided.
+ * Every call is safe to retry, because the coordinator recognizes requests that it has already decided.
  */
 import { BarnabasError, TRANSACTION_STATE_TOPIC, coordinatorPartition, errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -24,13 +24,13 @@ export function callTransactionCoordinator<T extends Answer>(
   return callCoordinator(router, { topic: TRANSACTION_STATE_TOPIC, id: transactionalId }, timeoutMs, send);
 }
 
-/** What a coordinator is asked for, and the internal topic in which its kind is kept. */
+/** The id that selects a coordinator, and the internal topic that stores ids of its kind. */
 export interface Coordinated {
   readonly topic: string;
   readonly id: string;
 }
 
-/** Resolves with the answer; rejects with what was refused for good, or with the last failure when the time is over. */
+/** Resolves with the response. Rejects with a non-retriable error, or with the last error on timeout. */
 export async function callCoordinator<T extends Answer>(
   router: ClusterRouter,
   { topic: name, id }: Coordinated,

@@ -1,4 +1,4 @@
-/** Offsets that a transaction commits: those of a consumer, or, as Kafka has it, any with the metadata of a group. */
+/** Commits offsets in a transaction: either a consumer's, or, as in Kafka, any offsets with a group's metadata. */
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { Consumer, ConsumerGroupMetadata } from '../consumer/consumer.js';

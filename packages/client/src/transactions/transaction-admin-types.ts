@@ -1,7 +1,7 @@
-/** What administrators are told of transactions. */
+/** Result types for administering transactions. */
 import type { TopicPartition } from '../records.js';
 
-/** Kafka's names. */
+/** Kafka's transaction states. */
 export type TransactionState =
   | 'Empty'
   | 'Ongoing'
@@ -14,34 +14,34 @@ export interface TransactionListing {
   readonly transactionalId: string;
   readonly producerId: number;
   readonly state: TransactionState;
-  /** Broker that coordinates it. */
+  /** Broker id of the coordinator. */
   readonly coordinatorId: number;
 }
 
 export interface TransactionDescription extends TransactionListing {
   readonly producerEpoch: number;
   readonly timeoutMs: number;
-  /** When the open transaction began, in milliseconds since the Unix epoch; undefined: none is open. */
+  /** When the open transaction began, in milliseconds since the Unix epoch; undefined if none is open. */
   readonly startedMs: number | undefined;
-  /** The open transaction waits for its end, without a time-out. */
+  /** Whether the open transaction is prepared, and waits for a commit or abort without timing out. */
   readonly isPrepared: boolean;
   readonly partitions: readonly TopicPartition[];
-  /** Groups in which it commits offsets. */
+  /** The groups for which the transaction commits offsets. */
   readonly groups: readonly string[];
 }
 
-/** A producer that a partition remembers. */
+/** A producer's state in a partition. */
 export interface ProducerDescription extends TopicPartition {
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** -1: not known. */
+  /** -1 if unknown. */
   readonly lastSequence: number;
   readonly lastTimestampMs: number;
-  /** First offset of the transaction that it has open there; undefined: none. */
+  /** The first offset of the producer's open transaction in this partition; undefined if there is none. */
   readonly transactionStartOffset: number | undefined;
 }
 
-/** A transaction that is open in a partition, and that no coordinator is going to end. */
+/** A transaction that is open in a partition and that no coordinator will ever complete. */
 export interface HangingTransaction extends ProducerDescription {
   readonly transactionStartOffset: number;
 }

@@ -1,4 +1,4 @@
-/** Administration of transactions: what there is, what hangs, and how it is ended. */
+/** Transaction administration: listing transactions, finding hanging ones and aborting them. */
 import {
   BarnabasError,
   TRANSACTION_STATE_TOPIC,
@@ -40,6 +40,7 @@ export interface ListTransactionsOptions {
   readonly minDurationMs?: number;
 }
 
+/** Inspects and aborts transactions. Obtain it from `Admin.transactions`. */
 export class TransactionAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
@@ -56,7 +57,7 @@ export class TransactionAdmin {
   }: ListTransactionsOptions): Promise<readonly TransactionListing[]> {
     const count = await this.#statePartitions();
     const request = { states: states.map((state) => STATES[state]), producerIds: [...producerIds], minDurationMs };
-    // What a coordinator lists counts for the partitions that it was asked about: another lists the rest.
+    // Use a coordinator's list only for the partitions it was queried for. Other coordinators list the rest.
     const outcomes = await callLeaders<TopicPartition, { listed: v1.ListedTransaction[]; error?: v1.Error }>(
       this.#router,
       {
@@ -124,7 +125,7 @@ export class TransactionAdmin {
     );
   }
 
-  /** Open for longer than `maxOpenMs`, and no coordinator has them: nothing but an operator ends these. */
+  /** Finds transactions open for longer than `maxOpenMs` that no coordinator knows. Only an operator can end these. */
   async findHanging(partitions: readonly TopicPartition[], maxOpenMs: number): Promise<readonly HangingTransaction[]> {
     const now = this.#router.environment.clock.now();
     const open = (await this.producers(partitions)).filter(
@@ -133,7 +134,7 @@ export class TransactionAdmin {
     );
     if (open.length === 0) return [];
     const listed = await this.list({ producerIds: [...new Set(open.map(({ producerId }) => producerId))] });
-    /** The lowest epoch that the coordinator ends yet. */
+    /** The lowest epoch whose transaction the coordinator will still complete. */
     const known = new Map<string, number>();
     for (const { transactionalId } of listed) {
       const { producerId, producerEpoch, partitions: written, state } = await this.describe(transactionalId);
@@ -155,8 +156,8 @@ export class TransactionAdmin {
   }
 
   /**
-   * Fences the producers that have begun with these ids, and aborts what they left open (Kafka's fenceProducers). The next
-   * producer with the id goes on as usual.
+   * Fences the producers with these transactional ids and aborts their open transactions (Kafka's fenceProducers). The
+   * next producer with the same id starts normally.
    */
   async fence(transactionalIds: readonly string[]): Promise<void> {
     const outcomes = transactionalIds.map(async (transactionalId) => {
@@ -185,7 +186,7 @@ export class TransactionAdmin {
     if (outcome?.error !== undefined) throw errorFromProto(outcome.error);
   }
 
-  /** 0 while there have been no transactions. */
+  /** Returns 0 if there have never been any transactions. */
   async #statePartitions(): Promise<number> {
     const request = { topics: [TRANSACTION_STATE_TOPIC], allowAutoTopicCreation: false, brokersOnly: false };
     const { topics } = await this.#router.callAnyNode(

@@ -1,28 +1,28 @@
-/** One open transaction, as the application has it. */
+/** An open transaction, as seen by the application. */
 import type { Consumer } from '../consumer/consumer.js';
 import type { OffsetToCommit } from '../group/group-types.js';
 import type { AppendCondition, ProducerRecord, RecordMetadata } from '../records.js';
 
 export interface Transaction {
   /**
-   * Sends a record with the transaction. Need not be awaited: the transaction commits only if all its records were
-   * written. With a condition that does not hold the transaction can only be aborted.
+   * Sends a record in the transaction. It need not be awaited, because the transaction commits only if all its records
+   * were written. If the condition fails, the transaction can only be aborted.
    */
   send(record: ProducerRecord, condition?: AppendCondition): Promise<RecordMetadata>;
   /**
-   * Commits with the transaction how far the consumer has read: its positions, or the offsets given. The consumer
-   * needs `enableAutoCommit: false`. If the transaction is aborted the consumer goes back to where it was committed
-   * last, and reads the same records again: so call this first, before anything that may fail.
+   * Commits the consumer's positions, or the given offsets, as part of the transaction. The consumer must have
+   * `enableAutoCommit: false`. If the transaction aborts, the consumer rewinds to its last commit and reads the same
+   * records again, so call this before anything that may fail.
    */
   sendOffsets(consumer: Consumer, offsets?: readonly OffsetToCommit[]): Promise<void>;
 }
 
-/** A transaction that the application ends itself, as with kafkajs. */
+/** A transaction that the application commits or aborts explicitly, as in kafkajs. */
 export interface OpenTransaction extends Transaction {
   /**
-   * The first half of a commit in two phases, with a database for example: everything is written, and waits for `commit`
-   * or `abort`. Keep what this resolves with where the other half is decided: after a crash `completeTransaction` needs
-   * it. The brokers have to allow it (transaction.two.phase.commit.enable).
+   * Runs the first phase of a two-phase commit, for example with a database. All records are written, and the
+   * transaction waits for `commit` or `abort`. Store the returned state with the other participant's commit:
+   * `completeTransaction` needs it after a crash. Requires transaction.two.phase.commit.enable on the brokers.
    */
   prepare(): Promise<string>;
   commit(): Promise<void>;

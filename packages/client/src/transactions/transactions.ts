@@ -1,27 +1,27 @@
 /**
- * The transactions of one producer, one after the other.
+ * The state machine for one producer's transactions, which run one at a time.
  *
- *   new        no identity yet: `init` brings one            -> ready
- *   ready      between two transactions                      -> open
- *   open       records and offsets are sent                  -> ending
- *   ending     everything sent is waited for, and then the outcome -> ready, new; open where it cannot commit
- *   prepared   everything is written, and no time-out ends it  -> ending
+ *   new        no producer id yet; `init` obtains one                 -> ready
+ *   ready      between transactions                                   -> open
+ *   open       records and offsets are being sent                     -> ending
+ *   ending     waiting for pending sends, then for the outcome        -> ready, new; open if it cannot commit
+ *   prepared   everything is written, and no timeout applies          -> ending
  *   over       another producer has the transactional id, or the producer is closed
  *
  * Invariants:
  *   TR1  a transaction commits only if every record and offset sent in it was acknowledged
- *   TR2  each transaction writes under an epoch of its own, which the coordinator gives; a batch that is late
- *        of an earlier one is refused
- *   TR3  after a commit without an answer nothing is sent before the coordinator has said how it ended
- *   TR4  a consumer whose offsets are sent goes on behind them only when they are committed: until then, and where the
- *        next transaction cannot begin, it reads on from its last commit
- *   TR5  where it is unknown whether a leader has committed a transaction, nothing is sent before the coordinator has
- *        raised the epoch
- *   TR6  a leader or the coordinator is asked to end a transaction, never both
+ *   TR2  each transaction writes under its own epoch, assigned by the coordinator; a late batch from an earlier
+ *        transaction is rejected
+ *   TR3  after a commit without a response, nothing is sent until the coordinator has reported the outcome
+ *   TR4  a consumer whose offsets were sent continues past them only once they are committed; until then, and if the
+ *        next transaction cannot begin, it resumes from its last commit
+ *   TR5  if it is unknown whether a leader committed a transaction, nothing is sent until the coordinator has bumped
+ *        the epoch
+ *   TR6  either a leader or the coordinator is asked to end a transaction, never both
  *
- * A transaction in one partition is committed by its leader, without the coordinator: as a single batch where nothing of
- * it has been sent, else by a marker behind its batches. That holds from the second one of a producer on, since the
- * coordinator has to hear of the partition first.
+ * A single-partition transaction is committed by the partition's leader, without the coordinator: as one batch if none
+ * of it has been sent yet, otherwise by a marker after its batches. This applies from a producer's second transaction
+ * on, because the partition must first be registered with the coordinator.
  * Protocol: docs/protocols/transactions.md.
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -36,39 +36,43 @@ export interface TransactionsParts {
   readonly transactionalId: string;
   /** transaction.timeout.ms. */
   readonly transactionTimeoutMs: number;
-  /** max.block.ms: how long `init` and an end of a transaction may take, with their retries. */
+  /** max.block.ms: the timeout for `init` and for ending a transaction, including retries. */
   readonly timeoutMs: number;
-  /** From here on records are sent under this identity, which may be that of the transaction before. */
+  /** Records are sent under this identity from now on. It may be the same as in the previous transaction. */
   readonly open: (identity: ProducerId, isSame: boolean) => void;
-  /** The batch that makes up the open transaction, and commits it when it is written; undefined: there is more to it. */
+  /**
+   * Sends the open transaction as one batch that commits when written. Returns undefined if it is more than one batch.
+   */
   readonly sendDirectly: () => CommittingBatch | undefined;
-  /** The marker that commits the open transaction at the leader of its partition; undefined: it has several, or none. */
+  /**
+   * Sends a commit marker to the leader of the transaction's partition. Returns undefined unless it has exactly one.
+   */
   readonly sendMarker: () => CommittingBatch | undefined;
-  /** Resolves when everything sent has its outcome. */
+  /** Resolves when everything sent has succeeded or failed. */
   readonly flush: () => Promise<void>;
-  /** Nothing more is sent of the transaction; what has no outcome yet fails with the error. */
+  /** Stops sending the transaction's records, and fails the pending ones with the error. */
   readonly abandon: (error: BarnabasError) => void;
 }
 
-/** Its leader commits the transaction by appending it. */
+/** A batch that commits the transaction when the leader appends it. */
 export interface CommittingBatch {
-  /** False: it was too large, and has gone into several that commit nothing. */
+  /** False if the batch was too large and was split into batches that do not commit. */
   readonly commits: boolean;
   readonly attempts: number;
   readonly isUncertain: boolean;
 }
 
-/** Offsets of a consumer that are committed with the transaction. */
+/** A consumer's offsets that are committed with the transaction. */
 export interface TransactionPart {
-  /** Rejects where their group refuses them. */
+  /** Rejects if the group rejects the offsets. */
   readonly sent: Promise<void>;
   committed(): void;
   aborted(): void;
-  /** It is not known how the transaction has ended, or the next one cannot begin. */
+  /** Called if the transaction's outcome is unknown, or the next transaction cannot begin. */
   doubted(): void;
 }
 
-/** With these a coordinator says that the transaction has not been committed by this producer. */
+/** Coordinator errors that prove that this producer did not commit the transaction. */
 const DECIDED: ReadonlySet<ErrorName> = new Set([
   'INVALID_TXN_STATE',
   'PRODUCER_FENCED',
@@ -76,8 +80,8 @@ const DECIDED: ReadonlySet<ErrorName> = new Set([
 ]);
 
 /**
- * After a pause the log may have forgotten the producer, and with it where its sequences stand (producer.id.expiration.ms):
- * they begin again, with another epoch.
+ * After this much idle time, the log may have expired the producer and its sequence numbers
+ * (producer.id.expiration.ms). They then restart under a new epoch.
  */
 const DIRECT_PAUSE_MS = 600_000;
 
@@ -87,31 +91,31 @@ export class Transactions {
   readonly #parts: TransactionsParts;
   #state: State = 'new';
   #identity: ProducerId | undefined;
-  /** Something was sent that a coordinator may have heard of. */
+  /** Something was sent that the coordinator may know about. */
   #hasParts = false;
-  /** Why the open transaction can only be aborted. */
+  /** The error that forces the open transaction to abort. */
   #failure: BarnabasError | undefined;
   #offsets: TransactionPart[] = [];
-  /** Settled when what is sent beside records has its outcome. */
+  /** Pending sends other than records. */
   #sending: Promise<unknown>[] = [];
-  /** The last commit has had no answer. */
+  /** The last commit received no response. */
   #isInDoubt = false;
   #beginning: Promise<void> | undefined;
   #ending: Promise<void> = Promise.resolve();
-  /** The coordinator knows transactions of a single batch. */
+  /** The coordinator supports single-batch transactions. */
   #knowsDirect = false;
-  /** And transactions that leaders commit by a marker. */
+  /** The coordinator supports transactions that leaders commit with a marker. */
   #knowsMarkers = false;
-  /** Every part of the last transaction has been told. */
+  /** Every participant in the last transaction has been notified of its outcome. */
   #isTold = true;
   /** A leader may commit the open transaction. */
   #mayBeDirect = false;
   #registersPartitions = false;
-  /** Only the marker of the transaction was refused. */
+  /** Only the transaction's marker was rejected. */
   #isMarkerRefused = false;
-  /** When the last one was committed under this identity. */
+  /** When a leader last committed a transaction under this identity. */
   #directMs: number | undefined;
-  /** That the last transaction had. */
+  /** The identity of the previous transaction. */
   #lastIdentity: ProducerId | undefined;
   /** Stored by the coordinator with the commit that is in flight or in doubt. */
   #requestDigest: Buffer | undefined;
@@ -130,15 +134,15 @@ export class Transactions {
     return { transactionalId: this.#parts.transactionalId, producerId, producerEpoch };
   }
 
-  /** Batches of the open transaction are sent so that its leader may commit it. */
+  /** Whether the open transaction's batches are sent in a way that lets the leader commit it. */
   get registersPartitions(): boolean {
     return this.#registersPartitions;
   }
 
   /**
-   * Fences producers of this id that began before, and ends what they left open. Again after an error: goes on as the
-   * same producer. Rejects once where the last commit, which had no answer, proves to have succeeded and consumers have
-   * gone back meanwhile: they are where they should be then, and not where the application is.
+   * Fences earlier producers with this id and ends any transaction they left open. When called again after an error, it
+   * continues as the same producer. Rejects once if the last commit, which received no response, turns out to have
+   * succeeded after consumers had rewound: the consumers are then at the correct position, but the application is not.
    */
   init(): Promise<void> {
     this.#beginning ??= this.#init().finally(() => {
@@ -190,7 +194,7 @@ export class Transactions {
     this.#directMs = undefined;
   }
 
-  /** `mayBeDirect`: `init` has been awaited before. */
+  /** Set `mayBeDirect` only if `init` was awaited first. */
   begin({ mayBeDirect = false } = {}): void {
     this.#mustBe('ready');
     this.#state = 'open';
@@ -205,32 +209,32 @@ export class Transactions {
     this.#lastIdentity = this.#identity;
   }
 
-  /** A record or offsets are about to be sent. */
+  /** Called before a record or offsets are sent. */
   sending(): void {
     this.#mustBe('open');
     this.#hasParts = true;
   }
 
   /**
-   * A record or offset of the transaction could not be written, so that it can only be aborted: nothing more is sent of
-   * it, and no caller waits for batches in flight.
+   * Called when a record or offset could not be written, so the transaction can only be aborted. Nothing more is sent
+   * in it, and callers stop waiting for batches in flight.
    */
   failed(error: BarnabasError, isOfMarker = false): void {
     if ((this.#state !== 'open' && this.#state !== 'ending') || this.#failure !== undefined) return;
     this.#failure = error;
     this.#isMarkerRefused = isOfMarker;
-    // The producer may call this in the midst of its batches.
+    // Deferred, because the producer may call this while iterating over its batches.
     void Promise.resolve().then(() => {
       if (this.#failure === error) this.#parts.abandon(notCommitted(error));
     });
   }
 
-  /** What is sent now fails with this. */
+  /** The error with which new sends fail. */
   get failure(): BarnabasError | undefined {
     return this.#failure === undefined ? undefined : notCommitted(this.#failure);
   }
 
-  /** Sends offsets. The transaction ends after that, and commits only if it resolves: it need not be awaited. */
+  /** Sends offsets. It need not be awaited: the transaction waits for it, and commits only if it succeeds. */
   include(send: () => Promise<void>): Promise<void> {
     try {
       this.sending();
@@ -246,15 +250,15 @@ export class Transactions {
     return sent;
   }
 
-  /** Offsets of a consumer, which hears how the transaction ends. */
+  /** Adds a consumer's offsets. The consumer is notified of the transaction's outcome. */
   add(part: TransactionPart): void {
     this.#offsets.push(part);
   }
 
   /**
-   * Rejects, and leaves the transaction open for `abort`, where something sent in it has failed. Rejects with
-   * INVALID_TXN_STATE where it has been aborted, by its time-out for example. Any other failure leaves open how it
-   * has ended; the next `init` brings it to an end.
+   * If a send in the transaction failed, rejects and leaves it open for `abort`. Rejects with INVALID_TXN_STATE if it
+   * was already aborted, for example by its timeout. After any other error the outcome is unknown, and the next `init`
+   * resolves it.
    */
   async commit(requestDigest?: Buffer): Promise<void> {
     if (this.#state !== 'prepared') this.#mustBe('open');
@@ -267,8 +271,9 @@ export class Transactions {
   }
 
   /**
-   * Resolves, once everything is written, with what names the transaction to `complete`. From then on it waits for its
-   * end, also when this process dies. Rejects as `commit` does, and leaves the transaction to be aborted.
+   * Once everything is written, resolves with the state that identifies the transaction to `complete`. The transaction
+   * then waits for a commit or abort, even if this process dies. Rejects like `commit`, and the transaction must then
+   * be aborted.
    */
   async prepare(): Promise<string> {
     this.#mustBe('open');
@@ -281,7 +286,9 @@ export class Transactions {
     return preparing;
   }
 
-  /** Ends what a producer before this one has left open: commits what `state` names, and aborts all else. */
+  /**
+   * Ends a transaction left open by an earlier producer: commits it if `state` identifies it, and otherwise aborts it.
+   */
   async complete(state: string): Promise<boolean | undefined> {
     if (this.#state !== 'ready') this.#mustBe('new');
     const { router, transactionalId, timeoutMs } = this.#parts;
@@ -299,7 +306,7 @@ export class Transactions {
     await this.#end(false);
   }
 
-  /** The producer closes: aborts what is open, and waits for a commit that is under way. */
+  /** Called when the producer closes. Waits for a commit in progress, and aborts an open transaction. */
   async end(): Promise<void> {
     await this.#ending;
     if (this.isOpen) await this.abort().catch(() => undefined);
@@ -327,7 +334,7 @@ export class Transactions {
     }
   }
 
-  /** Rejects, and leaves the transaction open, where something sent in it has failed. */
+  /** Rejects, leaving the transaction open, if any send in it failed. */
   async #allWritten(last?: CommittingBatch): Promise<void> {
     await Promise.all([this.#parts.flush(), ...this.#sending]);
     if (this.#failure === undefined) return;
@@ -337,7 +344,7 @@ export class Transactions {
     }
     if (this.#isMarkerRefused && this.#failure.errorName === 'INVALID_PRODUCER_EPOCH') {
       this.#state = 'new';
-      // Rejects where another producer has begun.
+      // Rejects if another producer has taken over the transactional id.
       await this.#identify();
       throw aborted(this.#parts.transactionalId, this.#failure);
     }
@@ -345,7 +352,9 @@ export class Transactions {
     throw notCommitted(this.#failure);
   }
 
-  /** Sends what makes a leader commit the transaction; undefined: that is the coordinator's. */
+  /**
+   * Sends the batch that makes the leader commit the transaction. Returns undefined if the coordinator must commit it.
+   */
   #sendCommit(): CommittingBatch | undefined {
     if (!this.#mayBeDirect || this.#sending.length > 0 || this.#failure !== undefined) return undefined;
     return this.#parts.sendDirectly() ?? (this.#registersPartitions ? this.#parts.sendMarker() : undefined);
@@ -372,7 +381,7 @@ export class Transactions {
     for (const part of this.#offsets) part.committed();
   }
 
-  /** Asks again to commit the transaction that is in doubt; rejects while there is no answer. */
+  /** Retries the commit of the transaction in doubt. Rejects if there is still no response. */
   async #hasCommitted(): Promise<boolean> {
     try {
       await this.#end(true);
@@ -401,7 +410,7 @@ export class Transactions {
       const next = await callTransactionCoordinator(router, transactionalId, timeoutMs, (channel, options) =>
         channel.client(v1.TransactionServiceDefinition).endTransaction(request, options),
       );
-      // An epoch of -1: the producer id is used up, and `init` brings another.
+      // An epoch of -1 means that the producer id is exhausted. `init` obtains a new one.
       this.#state = next.producerEpoch < 0 ? 'new' : 'ready';
       if (next.producerEpoch >= 0) this.#begins(next);
       this.#isTold = next.isTold !== false;
@@ -410,11 +419,11 @@ export class Transactions {
     }
   }
 
-  /** What a refusal means for the producer. */
+  /** Updates the producer's state after an error from the coordinator. */
   #ended(error: BarnabasError): BarnabasError {
     const isFenced = error.errorName === 'PRODUCER_FENCED';
     this.#state = isFenced ? 'over' : 'new';
-    // Forgotten, or of a coordinator that has lost it: begins as a new producer.
+    // The coordinator has expired or lost the producer id, so start as a new producer.
     if (error.errorName === 'INVALID_PRODUCER_ID_MAPPING') this.#identity = undefined;
     return error;
   }

@@ -1,7 +1,6 @@
 /**
- * What a member of a group is, wherever it lives: its heartbeats and assignment (Member), how far it is with each
- * partition (PartitionProgress), and what it commits (MemberCommits). Shared by the consumer and by the nodes that
- * speak for clients (packages/subscribe).
+ * The core of a group member: heartbeats and assignment (Member), per-partition progress (PartitionProgress), and
+ * commits (MemberCommits). Shared by the consumer and by nodes that act on behalf of clients (packages/subscribe).
  */
 export { MemberCommits } from './member-commits.js';
 export type {

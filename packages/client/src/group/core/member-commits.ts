@@ -1,48 +1,47 @@
 /**
- * What a member commits, and in which order: positions for which a caller waits, and those that are committed
- * automatically. Does not decide what is done, and makes no calls: its driver sends what `next` gives, and
- * reports the outcome.
+ * Orders a member's commits, both those that a caller awaits and automatic ones. It does not decide which records are
+ * processed, and makes no calls: its driver sends the result of `next` and reports the outcome.
  *
  * Invariants:
- *   MCO1  one commit is on its way at a time, so that none overtakes another
- *   MCO2  a position is committed as one of the life in which it was asked for (PartitionProgress): none from before a
- *         step back undoes what was committed after it, and none from after it is taken for a late one
- *   MCO3  each asker is told once, unless it withdraws
+ *   MCO1  one commit is in flight at a time, so commits are never reordered
+ *   MCO2  a position is committed under the life in which it was requested (PartitionProgress): one from before a rewind
+ *         never undoes a later commit, and one from after a rewind is never mistaken for a stale one
+ *   MCO3  each requester is notified exactly once, unless it withdraws
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { PartitionProgress, Position } from './partition-progress.js';
 
-/** A partition as far as commits go. */
+/** The commit state of a partition. */
 export interface Committable {
   readonly progress: PartitionProgress;
 }
 
-/** Told what became of a position. `isOfAll`: the commit failed as a whole. */
+/** Receives the outcome for a position. `isOfAll` is true if the whole commit failed. */
 export type CommitAsker = (error: BarnabasError | undefined, isOfAll: boolean) => void;
 
-/** Positions that are to be committed together. */
+/** Positions to commit together. */
 export interface PlannedCommit<P> {
   readonly commitId: number;
   readonly items: readonly {
     readonly partition: P;
     readonly position: Position;
-    /** How often the group has gone back in it, this commit's own going back included; undefined: as before. */
+    /** The group's rewind count for the partition, including a rewind by this commit; undefined leaves it unchanged. */
     readonly rewinds: number | undefined;
   }[];
-  /** No caller waits for it any longer. */
+  /** The time after which no caller waits for the commit. */
   readonly deadlineMs: number;
 }
 
-/** What became of a position. */
+/** The outcome of committing a position. */
 export interface SettledPosition<P> {
   readonly partition: P;
   readonly position: Position;
-  /** The member has not gone back in the partition since it was asked for. */
+  /** True if the member has not rewound the partition since the commit was requested. */
   readonly isCurrent: boolean;
   readonly error: BarnabasError | undefined;
 }
 
-/** One for each item of a commit, in its order; undefined: it is committed. */
+/** One entry per item of a commit, in order; undefined means success. */
 export type CommitErrors = readonly (BarnabasError | undefined)[];
 
 interface Wanted<P> {
@@ -50,12 +49,12 @@ interface Wanted<P> {
   position: Position;
   life: number;
   deadlineMs: number;
-  /** Also committed if no caller waits for it. */
+  /** The position is committed even if no caller waits for it. */
   isAutomatic: boolean;
   readonly askers: Set<CommitAsker>;
 }
 
-/** The pause after an automatic commit that failed for a reason that may pass. */
+/** The backoff after an automatic commit fails with a transient error. */
 const RETRY_AFTER_MS = 1_000;
 
 export class MemberCommits<P extends Committable> {
@@ -65,12 +64,12 @@ export class MemberCommits<P extends Committable> {
   #commits = 0;
   #notBeforeMs = -Infinity;
 
-  /** `onSettled`: a position was committed, or could not be; before its askers hear of it. */
+  /** `onSettled` is called when a position's commit succeeds or fails, before its requesters are notified. */
   constructor(onSettled: (settled: SettledPosition<P>, nowMs: number) => void = () => undefined) {
     this.#onSettled = onSettled;
   }
 
-  /** Nothing is to be committed, or on its way. */
+  /** No commit is pending or in flight. */
   get isIdle(): boolean {
     return this.#onItsWay === undefined && this.#wanted.size === 0;
   }
@@ -79,7 +78,7 @@ export class MemberCommits<P extends Committable> {
     return this.#onItsWay !== undefined;
   }
 
-  /** When `next` has something; Infinity while it has nothing, or waits for an answer. */
+  /** When `next` will return a commit; Infinity while none is pending or one is in flight. */
   get dueMs(): number {
     if (this.#onItsWay !== undefined || this.#wanted.size === 0) return Infinity;
     return this.#isAsked() ? -Infinity : this.#notBeforeMs;
@@ -89,17 +88,19 @@ export class MemberCommits<P extends Committable> {
     return this.#wanted.has(partition) || this.#onItsWay?.wanted.some((each) => each.partition === partition) === true;
   }
 
-  /** The position is to be committed by itself, however long that takes. */
+  /** Requests an automatic commit of the position, with no deadline. */
   want(partition: P, position: Position): void {
     this.#want(partition, position, Infinity).isAutomatic = true;
   }
 
-  /** The same for a caller that waits for it until the deadline. */
+  /** Requests a commit for a caller that waits until the deadline. */
   ask(partition: P, position: Position, asker: CommitAsker, deadlineMs = Infinity): void {
     this.#want(partition, position, deadlineMs).askers.add(asker);
   }
 
-  /** The asker waits no longer. What is not on its way yet is not committed for it; says whether that is so. */
+  /**
+   * Removes a waiting requester. Returns true if its position had not been sent, and so is not committed on its behalf.
+   */
   withdraw(partition: P, asker: CommitAsker): boolean {
     const wanted = this.#wanted.get(partition);
     const isUnsent = wanted?.askers.delete(asker) === true;
@@ -108,7 +109,7 @@ export class MemberCommits<P extends Committable> {
     return isUnsent;
   }
 
-  /** What is to be sent now, unless something is on its way. */
+  /** Returns the commit to send now, unless one is in flight. */
   next(nowMs: number): PlannedCommit<P> | undefined {
     if (nowMs < this.dueMs) return undefined;
     const wanted = [...this.#wanted.values()];
@@ -124,7 +125,7 @@ export class MemberCommits<P extends Committable> {
     };
   }
 
-  /** What became of a commit: of each position, or of all of it. */
+  /** Reports a commit's outcome, per position or as one error for the whole commit. */
   settled(commitId: number, outcomes: CommitErrors | BarnabasError, nowMs: number): void {
     if (this.#onItsWay?.commitId !== commitId) return;
     const { wanted } = this.#onItsWay;
@@ -140,21 +141,21 @@ export class MemberCommits<P extends Committable> {
     });
   }
 
-  /** Nothing of the partition can be committed any more. */
+  /** Fails the pending commit of a partition that can no longer be committed. */
   forget(partition: P, error: BarnabasError): void {
     const wanted = this.#wanted.get(partition);
     this.#wanted.delete(partition);
     for (const tell of wanted?.askers ?? []) tell(error, false);
   }
 
-  /** The membership is lost: an answer that comes late is of another one. */
+  /** Fails the in-flight commit after the membership is lost. A late response belongs to the old membership. */
   forgetOnItsWay(error: BarnabasError): void {
     const onItsWay = this.#onItsWay;
     this.#onItsWay = undefined;
     for (const { askers } of onItsWay?.wanted ?? []) for (const tell of askers) tell(error, false);
   }
 
-  /** The member leaves and waits no longer: who has asked hears that it is not known. */
+  /** Stops waiting because the member is leaving. Requesters are told that the outcome is unknown. */
   abandon(error: BarnabasError): void {
     this.forgetOnItsWay(error);
     for (const partition of [...this.#wanted.keys()]) this.forget(partition, error);
@@ -176,7 +177,7 @@ export class MemberCommits<P extends Committable> {
       this.#wanted.set(partition, wanted);
       return wanted;
     }
-    // As if both were committed in turn: the higher one stays, unless the member has gone back in between.
+    // Merge as if both were committed in order: the higher offset wins, unless the member rewound in between.
     if (known.life !== progress.life || position.offset >= known.position.offset) known.position = position;
     known.life = progress.life;
     known.deadlineMs = Math.max(known.deadlineMs, deadlineMs);

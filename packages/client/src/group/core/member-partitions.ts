@@ -1,13 +1,13 @@
 /**
- * The partitions of a member between its coordinator and its application: what the assignment gives, what the
- * application has been given, what it is giving up.
+ * Tracks a member's partitions between coordinator and application: those assigned, those given to the application, and
+ * those being released.
  *
  * Invariants:
- *   MP1  what is reported as owned covers all that the application may work on, and all that the assignment
- *        of the reported version gives; within a version the report only shrinks, but for what came with it
- *   MP2  the application is given a partition once, until it has released or lost it, and never beside an
- *        unreleased one of the same name and number (of a deleted topic that was recreated)
- * Does not own: when anything is said (member.ts).
+ *   MP1  the reported owned set covers every partition that the application may process, and every partition in the
+ *        reported assignment version; within a version it only shrinks, apart from the partitions that came with it
+ *   MP2  the application is given a partition only once until it releases or loses it, and never while it still holds
+ *        one with the same name and number (from a topic that was deleted and recreated)
+ * member.ts decides when to report.
  */
 import type { TopicPartition } from '../../records.js';
 import { partitionName } from '../../records.js';
@@ -20,20 +20,20 @@ interface GivingUp {
   readonly deadlineMs: number;
 }
 
-/** Asked for where the version applied is not known: equals no version. */
+/** Reported if the applied version is unknown. It matches no real version. */
 const UNKNOWN_VERSION = -1;
 
 export class MemberPartitions {
   #version = 0;
-  /** The assignment last heard. */
+  /** The most recently received assignment. */
   #told = new Map<string, GroupTopicPartition>();
-  /** What the application has been given and not been asked to release. */
+  /** Partitions given to the application and not revoked. */
   readonly #given = new Map<string, GroupTopicPartition>();
   readonly #givingUp = new Map<string, GivingUp>();
-  /** Resumed, and not confirmed by an assignment yet. */
+  /** The membership was resumed, and no assignment has confirmed it yet. */
   #isResuming: boolean;
 
-  /** `resumed`: what the application works on already. */
+  /** `resumed` lists the partitions that the application is already processing. */
   constructor(resumed: readonly GroupTopicPartition[] | undefined) {
     this.#isResuming = resumed !== undefined;
     if (resumed === undefined) return;
@@ -48,19 +48,19 @@ export class MemberPartitions {
     return this.#given.has(groupPartitionKey(partition));
   }
 
-  /** When the next grace is over. */
+  /** When the next grace period ends. */
   get nextGraceMs(): number {
     return Math.min(...[...this.#givingUp.values()].map(({ deadlineMs }) => deadlineMs));
   }
 
-  /** For a heartbeat. */
+  /** Returns the owned partitions to report in a heartbeat. */
   report(): NonNullable<Heartbeat['owned']> {
     const owned = new Map(this.#told);
     for (const [key, { partition }] of this.#givingUp) owned.set(key, partition);
     return { appliedVersion: this.#version, partitions: [...owned.values()] };
   }
 
-  /** Takes an assignment over. Returns what the application is to give up by the deadline; `give` has what is new. */
+  /** Applies an assignment, and returns the partitions to release by the deadline. `give` returns the new ones. */
   apply({ version, partitions }: NonNullable<Answer['assignment']>, deadlineMs: number): GroupTopicPartition[] {
     this.#version = version;
     this.#told = new Map(partitions.map((partition) => [groupPartitionKey(partition), partition]));
@@ -74,7 +74,7 @@ export class MemberPartitions {
     return revoked.map(([, partition]) => partition);
   }
 
-  /** Gives the application its new assigned partitions, but for names of which it still releases an old partition. */
+  /** Returns the newly assigned partitions, except those whose namesake the application is still releasing. */
   give(): GroupTopicPartition[] {
     const busy = new Set(
       [...this.#givingUp.values()].map(({ partition: { topic, partition } }) => partitionName(topic, partition)),
@@ -86,18 +86,18 @@ export class MemberPartitions {
     return given.map(([, partition]) => partition);
   }
 
-  /** The application works on these no more. Says whether any of them was being given up. */
+  /** Records that the application released these partitions. Returns whether any of them was being revoked. */
   release(partitions: readonly TopicPartition[]): boolean {
     const names = new Set(partitions.map(({ topic, partition }) => partitionName(topic, partition)));
     return this.#release(({ partition }) => names.has(partitionName(partition.topic, partition.partition)));
   }
 
-  /** The same for those whose grace is over. */
+  /** Like `release`, for partitions whose grace period has ended. */
   releaseOverdue(nowMs: number): boolean {
     return this.#release(({ deadlineMs }) => deadlineMs <= nowMs);
   }
 
-  /** Everything is another's: what that was. */
+  /** Drops all partitions and returns them. */
   forget(): GroupTopicPartition[] {
     const lost = [...this.#given.values(), ...[...this.#givingUp.values()].map(({ partition }) => partition)];
     this.#version = 0;
@@ -118,13 +118,13 @@ export class MemberPartitions {
     return isAny;
   }
 
-  /** What is left of a resumed membership is given like what is new. */
+  /** The partitions that remain from a resumed membership are given to the application like new ones. */
   #confirm(): void {
     this.#isResuming = false;
     this.#given.clear();
   }
 
-  /** What was resumed by name alone, of a topic whose id was not known here yet. */
+  /** Fills in the topic id of partitions that were resumed by name only. */
   #adopt(partitions: readonly GroupTopicPartition[]): void {
     for (const [key, given] of this.#given) {
       if (given.topicId !== '') continue;

@@ -1,51 +1,56 @@
-/** What a member sends, hears and does, as data; and the rules that need no state. */
+/** A member's requests, responses and effects as data, and its stateless rules. */
 import type { BarnabasError, ErrorName } from '@barnabas/protocol';
 import type { GroupSubscription, GroupTopicPartition } from '../group-types.js';
 
 export interface MemberSettings {
-  /** Empty: not a static member. */
+  /** Empty unless the member is static. */
   readonly instanceId: string;
-  /** How long the application may take to give partitions up. */
+  /** How long the application may take to release partitions. */
   readonly rebalanceTimeoutMs: number;
   readonly subscription: GroupSubscription;
-  /** Another node may take the member id over while this member lives: true at a node that speaks for a client. */
+  /**
+   * Whether another node may take over the member id while this member is alive. True on a node that acts for a client.
+   */
   readonly isResumable: boolean;
-  /** A membership to go on with. */
+  /** The membership to resume, if any. */
   readonly resume: ResumedMember | undefined;
-  /** The identity to join with, where the client has chosen one. Not used with `resume`. */
+  /** The identity to join with, if the client chose one. Not used with `resume`. */
   readonly joinAs?: Pick<ResumedMember, 'memberId' | 'incarnation'> | undefined;
   readonly newMemberId: () => string;
 }
 
-/** A membership that broke off. */
+/** An interrupted membership. */
 export interface ResumedMember {
   readonly memberId: string;
   readonly memberEpoch: number;
-  /** The one to speak with: above every one that has spoken for the member, or tried to. */
+  /** The incarnation to use. It must exceed every incarnation that was used or attempted for this member. */
   readonly incarnation: number;
-  /** What its application works on. A topic id that is not known is empty: the topic is the one that the coordinator knows by the name. */
+  /**
+   * The partitions that the application is processing. An unknown topic id is empty, and means the topic that the
+   * coordinator knows by that name.
+   */
   readonly owned: readonly GroupTopicPartition[];
 }
 
 /** One call of ConsumerGroupHeartbeat. */
 export interface Heartbeat {
-  /** `say` and `join` are answered at once, `wait` is held until there is news. */
+  /** `say` and `join` get an immediate response. `wait` is a long poll that is held until something changes. */
   readonly kind: 'join' | 'say' | 'wait' | 'leave';
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly incarnation: number;
-  /** With all that the member says of itself. */
+  /** Whether the request includes the member's full description. */
   readonly describes: boolean;
-  /** Undefined: as it was. */
+  /** Undefined if unchanged. */
   readonly subscription: GroupSubscription | undefined;
   readonly owned: { readonly appliedVersion: number; readonly partitions: readonly GroupTopicPartition[] } | undefined;
   readonly enforceRebalance: boolean;
   readonly maxWaitMs: number;
-  /** When an answer is not worth waiting for any more. */
+  /** The timeout for the response. */
   readonly patienceMs: number;
 }
 
-/** The coordinator's. */
+/** The coordinator's response to a heartbeat. */
 export interface Answer {
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
@@ -54,40 +59,40 @@ export interface Answer {
 }
 
 export type MemberEffect =
-  /** Answered by `answered` or `failed` with the id. */
+  /** The driver reports the result by calling `answered` or `failed` with the id. */
   | { readonly kind: 'send'; readonly id: number; readonly heartbeat: Heartbeat }
-  /** The answer is not needed any more. */
+  /** The response is no longer needed. */
   | { readonly kind: 'cancel'; readonly id: number }
-  /** Said once; whatever comes of it. */
+  /** Sent once, whatever the result. */
   | { readonly kind: 'farewell'; readonly heartbeat: Heartbeat }
   | { readonly kind: 'joined' }
-  /** The member's epoch is another. */
+  /** The member epoch changed. */
   | { readonly kind: 'moved' }
   | { readonly kind: 'assigned'; readonly partitions: readonly GroupTopicPartition[] }
-  /** To be released within the grace. */
+  /** The partitions must be released within the grace period. */
   | { readonly kind: 'revoked'; readonly partitions: readonly GroupTopicPartition[]; readonly graceMs: number }
   | { readonly kind: 'lost'; readonly partitions: readonly GroupTopicPartition[]; readonly error: BarnabasError }
-  /** Another member has the instance id still; tried again. */
+  /** Another member still has the instance id. Joining will be retried. */
   | { readonly kind: 'waiting'; readonly error: BarnabasError }
-  /** Another subscription: the member goes on with this one. */
+  /** A new subscription was rejected. The member continues with this one. */
   | { readonly kind: 'refused'; readonly error: BarnabasError; readonly subscription: GroupSubscription }
-  /** The membership is over, and not by leaving. */
+  /** The membership ended for a reason other than leaving. */
   | { readonly kind: 'fatal'; readonly error: BarnabasError }
-  /** With what kept the coordinator from hearing of it. */
+  /** `error` is set if the coordinator could not be notified. */
   | { readonly kind: 'left'; readonly error: BarnabasError | undefined };
 
-/** Pauses before the next attempt. */
+/** Backoffs before the next attempt. */
 export const RECOVERY = { retryMs: 1_000, instanceMs: 1_000 } as const;
 
 const LEAVING_EPOCH = -1;
 const STATIC_LEAVING_EPOCH = -2;
 
-/** A static member's place is kept for a session. */
+/** A static member keeps its place for one session timeout. */
 export function leavingEpoch(instanceId: string): number {
   return instanceId === '' ? LEAVING_EPOCH : STATIC_LEAVING_EPOCH;
 }
 
-/** Below the rebalance timeout, which the coordinator counts from before the member has heard of it. */
+/** Shorter than the rebalance timeout, which the coordinator starts before the member learns of the revocation. */
 export function graceOf(rebalanceTimeoutMs: number): number {
   return Math.floor(rebalanceTimeoutMs * 0.9);
 }
@@ -96,12 +101,12 @@ export type Recovery = 'rejoin' | 'wait-for-instance' | 'retry' | 'end';
 
 const REJOIN: ReadonlySet<ErrorName> = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH']);
 
-/** Whether that may be for what the member subscribes to, and not for what it is. */
+/** Whether the error may be caused by the member's subscription rather than by the member itself. */
 export function isOfSubscription({ action, errorName }: BarnabasError): boolean {
   return action === 'fix-request' || errorName === 'TOPIC_AUTHORIZATION_FAILED';
 }
 
-/** What a member does about a heartbeat that was refused. */
+/** Returns how a member recovers from a rejected heartbeat. */
 export function recoveryFrom({ errorName, retriable }: BarnabasError): Recovery {
   if (REJOIN.has(errorName)) return 'rejoin';
   if (errorName === 'UNRELEASED_INSTANCE_ID') return 'wait-for-instance';

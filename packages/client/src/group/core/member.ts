@@ -1,21 +1,21 @@
 /**
- * A member of a group (KIP-848): what it says to the coordinator and when, and what becomes of it. Does no
- * I/O: takes answers, failures, time and what the application has released; gives effects. Which partitions
- * are its own, and what it reports of them, is in member-partitions.ts.
+ * The state machine of a group member (KIP-848), which decides what to send to the coordinator and when. It does no
+ * I/O: its inputs are responses, failures, time and released partitions, and its outputs are effects. Partition
+ * ownership and its reporting are in member-partitions.ts.
  *
- *   joining ──answer──▶ member ──leave──▶ leaving ──▶ over
- *      ▲                  │ fenced, unknown: everything is lost, a new incarnation
- *      └──────────────────┘          any phase ──a refusal that is final──▶ over
+ *   joining ──response──▶ member ──leave──▶ leaving ──▶ over
+ *      ▲                    │ fenced or unknown: all partitions are lost, new incarnation
+ *      └────────────────────┘          any phase ──fatal error──▶ over
  *
- * Two kinds of heartbeats: one that says something (joins, tells of a released partition or another
- * subscription) is answered at once and waited for; one that only waits is held by the coordinator until
- * there is news, and is broken off when there is something to say. So news travel at once in both
- * directions, and a member that has much to say still hears every answer.
+ * There are two kinds of heartbeat. One that carries an update (a join, a released partition, a new subscription) gets
+ * an immediate response, which the member waits for. One that only waits is a long poll: the coordinator holds it until
+ * something changes, and the member cancels it when it has an update. Changes thus propagate immediately in both
+ * directions, and a member with frequent updates still receives every response.
  *
  * Invariants:
- *   ME1  at most one heartbeat is on its way; the answer to any other changes nothing
- *   ME2  what the application was to release and did not is reported as released when the grace is over
- *   ME3  incarnations of one member id only grow
+ *   ME1  at most one heartbeat is in flight; a response to any other is ignored
+ *   ME2  a partition that the application fails to release is reported as released when the grace period ends
+ *   ME3  the incarnations of a member id only increase
  * Protocol: docs/protocols/groups.md, sections 4 and 6.
  */
 import type { BarnabasError } from '@barnabas/protocol';
@@ -31,16 +31,16 @@ interface Outstanding {
   readonly id: number;
   readonly kind: Heartbeat['kind'];
   readonly sentAtMs: number;
-  /** Everything that was to be said when it was sent. */
+  /** The update counter when the heartbeat was sent. */
   readonly says: number;
-  /** What it subscribes to, if it says so. */
+  /** The subscription, if the heartbeat includes it. */
   readonly subscription: GroupSubscription | undefined;
 }
 
-/** Before the coordinator has told its own. */
+/** Used until the coordinator reports its own values. */
 const DEFAULT_INTERVAL_MS = 5_000;
 const DEFAULT_SESSION_MS = 45_000;
-/** A heartbeat that waits is answered after an interval, and the next one has to be, too. */
+/** A long poll takes one interval to complete, and the next one must have time to complete too. */
 const INTERVALS_UNTIL_DOUBT = 3;
 
 export class Member {
@@ -51,13 +51,15 @@ export class Member {
   #epoch: number;
   #incarnation: number;
   #subscription: GroupSubscription;
-  /** The last one that the coordinator has taken. */
+  /** The last subscription that the coordinator accepted. */
   #accepted: GroupSubscription | undefined;
   #intervalMs = DEFAULT_INTERVAL_MS;
   #sessionTimeoutMs = DEFAULT_SESSION_MS;
   #outstanding: Outstanding | undefined;
   #ids = 0;
-  /** Counts what there was to say, and how much of it has been heard; and when the parts of it came up. */
+  /**
+   * Counters of updates made and acknowledged, followed by the counter value at which each kind of update last arose.
+   */
   #news = 0;
   #heard = 0;
   #newsOfSubscription = 0;
@@ -66,12 +68,12 @@ export class Member {
   #nextBeatMs = 0;
   #notBeforeMs = 0;
   #fencedInARow = 0;
-  /** When the last heartbeat was sent that has come to an end, answered or not. */
+  /** The send time of the last heartbeat that completed, with or without a response. */
   #endedSentAtMs = Number.NEGATIVE_INFINITY;
   #unreleasedSinceMs: number | undefined;
   /** A coordinator may know of this member. */
   #mayBeKnown = false;
-  /** `joined` has been given for this incarnation. */
+  /** `joined` has been emitted for this incarnation. */
   #isAnnounced = false;
   #effects: MemberEffect[] = [];
 
@@ -95,7 +97,7 @@ export class Member {
     };
   }
 
-  /** It has joined, and neither left nor been fenced since. */
+  /** The member has joined, and has neither left nor been fenced since. */
   get isMember(): boolean {
     return this.#phase === 'member';
   }
@@ -108,12 +110,12 @@ export class Member {
     return this.#phase === 'over';
   }
 
-  /** Whether the application owns the partition and has not been asked to give it up. */
+  /** Whether the application owns the partition and it has not been revoked. */
   owns(partition: GroupTopicPartition): boolean {
     return this.#partitions.owns(partition);
   }
 
-  /** What is to be done; each effect is given once, in order. */
+  /** Returns the pending effects, each exactly once and in order. */
   takeEffects(): MemberEffect[] {
     const effects = this.#effects;
     this.#effects = [];
@@ -121,22 +123,22 @@ export class Member {
   }
 
   /**
-   * Its process has stood still for a session: it may have been fenced, and what it owns may be another's. Where no
-   * coordinator can be reached its attempts come to an end all the same, and it is in no doubt.
+   * Whether the process has stalled for a session timeout, so that the member may have been fenced and its partitions
+   * reassigned. An unreachable coordinator does not cause doubt, because the attempts still complete.
    */
   isInDoubt(nowMs: number): boolean {
     const limitMs = Math.max(this.#sessionTimeoutMs, INTERVALS_UNTIL_DOUBT * this.#intervalMs);
     return this.#phase === 'member' && nowMs - this.#endedSentAtMs >= limitMs;
   }
 
-  /** When `tick` has something to do. */
+  /** When `tick` must next be called. */
   get nextDeadlineMs(): number {
     if (this.#phase !== 'joining' && this.#phase !== 'member') return Number.POSITIVE_INFINITY;
     const beatMs = Math.max(this.#notBeforeMs, this.#hasNews ? 0 : this.#nextBeatMs);
     return Math.min(this.#partitions.nextGraceMs, this.#outstanding === undefined ? beatMs : Number.POSITIVE_INFINITY);
   }
 
-  // --- what the application wants ---
+  // --- application input ---
 
   start(nowMs: number): void {
     if (this.#phase !== 'idle') return;
@@ -153,31 +155,31 @@ export class Member {
     this.#pump(nowMs);
   }
 
-  /** The application works on these no more. Others than those that are being given up are passed over. */
+  /** Records that the application released these partitions. Partitions that are not being revoked are ignored. */
   released(partitions: readonly TopicPartition[], nowMs: number): void {
     if (this.#partitions.release(partitions)) this.#onReleased();
     this.#pump(nowMs);
   }
 
-  /** Says so even where nothing has changed: the coordinator looks at the assignment again. */
+  /** Makes the coordinator recompute the assignment, even if nothing has changed. */
   enforceRebalance(nowMs: number): void {
     this.#newsOfRebalance = ++this.#news;
     this.#pump(nowMs);
   }
 
-  /** Something was refused that a heartbeat explains: asks now. */
+  /** Sends a heartbeat now, after an error that its response will explain. */
   ask(nowMs: number): void {
     this.#news++;
     this.#pump(nowMs);
   }
 
-  /** Asks, if it is in doubt and is not asking already. */
+  /** Sends a heartbeat if the member is in doubt and is not already awaiting an immediate response. */
   makeSure(nowMs: number): void {
     const isAsking = this.#outstanding !== undefined && this.#outstanding.kind !== 'wait';
     if (this.isInDoubt(nowMs) && !isAsking) this.ask(nowMs);
   }
 
-  /** Gives everything up. `left` follows, at once where no coordinator knows of this member. */
+  /** Gives up all partitions. `left` follows, immediately if no coordinator knows this member. */
   leave(nowMs: number): void {
     if (this.#phase === 'leaving' || this.#phase === 'over') return;
     this.#breakOff();
@@ -191,14 +193,14 @@ export class Member {
     this.#send('leave', nowMs);
   }
 
-  /** Says nothing more: the coordinator finds out by the session timeout, or another node resumes the member. */
+  /** Stops without leaving. Either the session times out, or another node resumes the member. */
   abandon(): void {
     this.#breakOff();
     this.#partitions.forget();
     this.#phase = 'over';
   }
 
-  // --- what comes ---
+  // --- responses and timers ---
 
   answered(id: number, answer: Answer, nowMs: number): void {
     const request = this.#take(id);
@@ -221,8 +223,8 @@ export class Member {
     else if (hasMoved) this.#effects.push({ kind: 'moved' });
     this.#isAnnounced = true;
     if (answer.assignment !== undefined) this.#apply(answer.assignment, nowMs);
-    // A coordinator that holds a heartbeat answers it when the interval is over; one that does not is not
-    // asked more often for that.
+    // A coordinator that supports long polls responds after the interval. One that responds early must not receive more
+    // frequent heartbeats as a result.
     const isHeldInVain = request.kind === 'wait' && !isNews;
     this.#nextBeatMs = isHeldInVain ? Math.max(nowMs, request.sentAtMs + this.#intervalMs) : nowMs;
     this.#pump(nowMs);
@@ -277,14 +279,14 @@ export class Member {
     this.#assign();
   }
 
-  // --- ends and beginnings ---
+  // --- leaving and rejoining ---
 
   /**
-   * The member's partitions are another's already, or will be: joins again. A member whose id another node may have
-   * taken over (the client resumed there) does not use that id again. Otherwise:
-   *   1. Node G1 speaks for M in incarnation 1. M's client resumes at G2, which goes on with 2.
-   *   2. G1 has not noticed, is fenced, and joins in M's name with incarnation 2.
-   *   3. The coordinator takes that for G2's, whose answer was lost: G1 and G2 own the same partitions.
+   * Rejoins after the member's partitions were, or are about to be, reassigned. If another node may have taken over the
+   * member id (because the client resumed there), the id is not reused. Otherwise this could happen:
+   *   1. Node G1 acts for M in incarnation 1. M's client resumes at G2, which continues with incarnation 2.
+   *   2. G1 has not noticed, is fenced, and rejoins as M with incarnation 2.
+   *   3. The coordinator mistakes that for G2 retrying after a lost response. G1 and G2 now own the same partitions.
    */
   #fence(error: BarnabasError, nowMs: number): void {
     const { isResumable, instanceId, newMemberId } = this.#settings;
@@ -296,7 +298,7 @@ export class Member {
       return;
     }
     if (isResumable) {
-      // Where no other node has taken the id over, this frees its place at once; where one has, it is refused.
+      // This frees the id's place immediately, or is rejected if another node has taken over the id.
       if (isStillThere) this.#effects.push({ kind: 'farewell', heartbeat: this.#heartbeat('leave') });
       this.#memberId = newMemberId();
       this.#incarnation = 1;
@@ -310,7 +312,7 @@ export class Member {
     if (this.#fencedInARow++ > 0) this.#notBeforeMs = nowMs + RECOVERY.retryMs;
   }
 
-  /** The member that had the instance id before may be dead: its place is free when its session is over. */
+  /** The previous holder of the instance id may be dead. Its place becomes free when its session expires. */
   #waitForInstance(error: BarnabasError, nowMs: number): void {
     this.#unreleasedSinceMs ??= nowMs;
     const isOver = nowMs - this.#unreleasedSinceMs >= this.#settings.rebalanceTimeoutMs;
@@ -318,13 +320,13 @@ export class Member {
       this.#end(error);
       return;
     }
-    // Another member has the place: one that leaves while it waits has nothing to leave.
+    // Another member holds the place, so leaving while waiting needs no request.
     this.#mayBeKnown = false;
     if (this.#unreleasedSinceMs === nowMs) this.#effects.push({ kind: 'waiting', error });
     this.#notBeforeMs = nowMs + RECOVERY.instanceMs;
   }
 
-  /** A subscription that is refused is no reason to lose what the member has: it says again what was taken before. */
+  /** If a new subscription is rejected, reverts to the last accepted one so that the member keeps its partitions. */
   #goesBackFrom(refused: GroupSubscription | undefined, error: BarnabasError): boolean {
     const accepted = this.#accepted;
     if (refused === undefined || accepted === undefined || refused === accepted) return false;
@@ -335,7 +337,7 @@ export class Member {
   }
 
   #end(error: BarnabasError): void {
-    // Another has taken over the place: there is nothing to leave.
+    // Another member has taken over the place, so there is nothing to leave.
     const isElsewhere = error.errorName === 'FENCED_INSTANCE_ID' || error.errorName === 'FENCED_MEMBER_EPOCH';
     if (this.#mayBeKnown && this.#phase === 'member' && !isElsewhere) {
       this.#effects.push({ kind: 'farewell', heartbeat: this.#heartbeat('leave') });
@@ -356,7 +358,7 @@ export class Member {
     return this.#news > this.#heard;
   }
 
-  /** Sends what is due, breaking off a heartbeat that only waits. */
+  /** Sends the heartbeat that is due, cancelling a long poll if necessary. */
   #pump(nowMs: number): void {
     if (this.#phase !== 'joining' && this.#phase !== 'member') return;
     if (this.#outstanding !== undefined) {
@@ -396,7 +398,7 @@ export class Member {
     };
   }
 
-  /** Three attempts within a session, so that one that is lost does not cost it. */
+  /** Allows three attempts per session, so that one lost heartbeat does not expire it. */
   #patienceMs(kind: Heartbeat['kind']): number {
     return (kind === 'wait' ? this.#intervalMs : 0) + Math.max(1_000, Math.floor(this.#sessionTimeoutMs / 4));
   }

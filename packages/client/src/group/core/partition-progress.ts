@@ -1,26 +1,25 @@
 /**
- * How far a member is with one of its partitions as its group knows it: what is committed, and how often the
- * member has gone back.
+ * A member's commit state for one partition: what is committed, and how often the member has rewound.
  *
- * A life ends with every step back: a seek, records that are gone, an offset that is committed below the last one.
- * Commits carry the number of steps (rewinds), so that one of an earlier life that comes late undoes nothing.
+ * Every rewind starts a new "life". A rewind is a seek, a loss of records, or a commit below the previous offset.
+ * Commits carry the rewind count, so that a delayed commit from an earlier life has no effect.
  *
  * Invariants:
- *   PP1  within a life what is committed only rises; a commit of a later life takes the place of all before
- *   PP2  `committedUntil` is at or above each offset of this life that is committed, or may be yet
+ *   PP1  within a life the committed offset only increases; a commit from a later life replaces all earlier ones
+ *   PP2  `committedUntil` is at or above every offset of this life that is committed or may still be
  */
 
-/** Where a member is in a partition, and what is committed with it. */
+/** A member's position in a partition, with the metadata committed alongside it. */
 export interface Position {
   /** The next offset. */
   readonly offset: number;
-  /** Of the record before the offset; -1 if not known. */
+  /** The leader epoch of the record before the offset; -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
 }
 
 export class PartitionProgress {
-  /** How often the group had gone back when the partition became the member's; undefined: not known. */
+  /** The group's rewind count when the partition was assigned; undefined if unknown. */
   rewindsBefore: number | undefined;
   #life = 0;
   #committedUntil = -1;
@@ -28,44 +27,44 @@ export class PartitionProgress {
   #committedLife = 0;
   #refused: Position | undefined;
 
-  /** Steps back since the partition became the member's. */
+  /** The number of rewinds since the partition was assigned. */
   get life(): number {
     return this.#life;
   }
 
-  /** The last of the latest life; undefined: nothing. */
+  /** The last committed position of the latest life; undefined if there is none. */
   get committed(): Position | undefined {
     return this.#committed;
   }
 
-  /** A commit below it goes back. */
+  /** A commit below this offset is a rewind. */
   get committedUntil(): number {
     return this.#committedUntil;
   }
 
-  /** What the group has committed as the partition becomes the member's. */
+  /** Sets the group's committed position at the time of assignment. */
   begin(committed: Position | undefined): void {
     this.#committed = committed;
     this.#committedUntil = committed?.offset ?? -1;
   }
 
-  /** What is committed from now on takes the place of what was committed before, wherever that lies. */
+  /** Records a rewind: later commits replace earlier ones, even with a lower offset. */
   stepBack(): void {
     this.#life += 1;
     this.#committedUntil = -1;
   }
 
-  /** What a commit of that life says of steps back; undefined: nothing. */
+  /** Returns the rewind count to send with a commit from that life, or undefined if unknown. */
   rewinds(life: number): number | undefined {
     return this.rewindsBefore === undefined ? undefined : this.rewindsBefore + life;
   }
 
-  /** The offset is going to be committed. */
+  /** Records that the offset is about to be committed. */
   willCommit(offset: number): void {
     this.#committedUntil = Math.max(this.#committedUntil, offset);
   }
 
-  /** The group has taken it. */
+  /** Records that the group accepted the position. */
   hasCommitted(position: Position, life: number): void {
     const isFirstOfItsLife = this.#committed === undefined || life > this.#committedLife;
     if (!isFirstOfItsLife && position.offset < (this.#committed?.offset ?? 0)) return;
@@ -73,7 +72,7 @@ export class PartitionProgress {
     this.#committedLife = life;
   }
 
-  /** The group will not take this position: it is no news any more, before `forgive`. */
+  /** Records that the group rejected the position. `isNews` returns false for it until `forgive`. */
   refuse(position: Position): void {
     this.#refused = position;
   }
@@ -82,7 +81,7 @@ export class PartitionProgress {
     this.#refused = undefined;
   }
 
-  /** Whether committing the position would tell the group anything. */
+  /** Whether committing the position would change anything. */
   isNews(position: Position): boolean {
     if (position === this.#refused) return false;
     if (this.#committed === undefined || this.#committedLife < this.#life) return true;
