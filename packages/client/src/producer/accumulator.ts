@@ -1,11 +1,11 @@
 /**
- * Gathers records into batches, partition by partition, within buffer.memory.
+ * Accumulates records into per-partition batches, within buffer.memory.
  *
  * Invariants:
- *   AC1  records of one partition enter batches in the order of `add`
- *   AC2  a record's promise is settled once: by its batch, or here if it never got into one
- *   AC3  batches that are not settled hold no more than buffer.memory
- *   AC4  a batch is a whole transaction only if nothing else of that transaction was ever in a batch
+ *   AC1  a partition's records enter batches in the order of the `add` calls
+ *   AC2  a record's promise is settled exactly once: by its batch, or here if it never entered one
+ *   AC3  unsettled batches hold at most buffer.memory
+ *   AC4  a batch is sent as a whole transaction only if that transaction never had another batch
  */
 import type { Timer } from '@barnabas/common';
 import type { BarnabasError, BatchBuilderOptions, Record as BatchRecord } from '@barnabas/protocol';
@@ -33,21 +33,21 @@ export interface AccumulatorParts {
   readonly ids: ProducerIdSource | undefined;
   readonly options: ResolvedProducerOptions;
   readonly memory: BufferMemory;
-  /** A batch and the promises of its records are settled. */
+  /** Called after a batch and its records' promises are settled. */
   readonly onSettled: (batch: ProducerBatch, outcome: AppendResult | BarnabasError) => void;
-  /** A record that never got into a batch has failed. */
+  /** Called when a record fails before entering a batch. */
   readonly onRefused: (source: ProducerRecord, error: BarnabasError) => void;
 }
 
 /**
- * With linger.ms 0 the first batch of a transaction waits for so many turns of the microtask queue: a transaction that is
- * committed right after its records were sent needs nothing but the batch.
+ * With linger.ms 0, a transaction's first batch is held for this many microtask turns, so that a transaction committed
+ * right after its sends needs only that batch.
  */
 const HELD_TURNS = 16;
 /**
- * After so many small records without an answer a loop is asked to let the event loop turn. Else it fills buffer.memory before
- * anything is sent, and keeps it full: the promises of all those records then cost more than sending them does.
- * It counts for each partition that has had records, or the batches of many partitions would be small.
+ * After this many small records without a response, a send loop is asked to yield to the event loop. Otherwise it fills
+ * buffer.memory before anything is sent and keeps it full, and the records' promises cost more than sending them. The
+ * limit scales with the number of partitions written to, or their batches would be small.
  */
 const BURST_RECORDS = 1024;
 const SMALL_VALUE_BYTES = 512;
@@ -61,17 +61,20 @@ export class Accumulator {
   readonly #linger: LingerQueue;
   readonly #incomplete = new Set<ProducerBatch>();
   #drainWaiters: (() => void)[] = [];
-  /** The program has called `drained`. One that only looks at `isWritable` may drop records, and is not asked to pause. */
+  /**
+   * The application has called `drained`. One that only checks `isWritable` may drop records, so it is not asked to
+   * pause.
+   */
   #doesWait = false;
-  /** Small records since the last outcome or pause. */
+  /** Small records added since the last outcome or pause. */
   #burst = 0;
   #pause: Timer | undefined;
-  /** Flushes under way: nothing lingers. */
+  /** Flushes in progress. Batches do not linger during a flush. */
   #flushes = 0;
-  /** Begun in the open transaction. */
+  /** Batches created in the open transaction. */
   #batches = 0;
   #isInTransaction = false;
-  /** Where they go. */
+  /** The partitions of those batches. */
   readonly #written = new Set<ProducerPartition>();
 
   constructor(parts: AccumulatorParts) {
@@ -101,7 +104,7 @@ export class Accumulator {
     return this.#pause === undefined && this.#hasRoom;
   }
 
-  /** Whether a record would be placed at once, or soon, as far as memory goes. */
+  /** Whether memory allows a record to be placed now or soon. */
   get #hasRoom(): boolean {
     if (this.#waiting.isMemoryAwaited || this.#waiting.isTopicAwaited) return false;
     return this.#memory.hasRoom;
@@ -115,12 +118,12 @@ export class Accumulator {
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
-  /** Bytes of buffer.memory that are free. */
+  /** Free bytes of buffer.memory. */
   get freeBytes(): number {
     return this.#memory.freeBytes;
   }
 
-  /** Takes a record; its promise is settled later. Throws for one that can go nowhere. */
+  /** Adds a record, whose promise is settled later. Throws if the record can never be sent. */
   add(source: ProducerRecord, resolve: Resolve, condition?: WireCondition): void {
     const record = encodeRecord(source, this.#parts.router.environment.clock.now());
     const topic = this.#topics.get(source.topic) ?? this.#topicInView(source.topic);
@@ -138,7 +141,7 @@ export class Accumulator {
     for (const topic of this.#topics.values()) topic.transactionBegins();
   }
 
-  /** The batch that makes up the whole open transaction, and is sent as that; undefined: there is more to it. */
+  /** Marks and returns the batch that holds the whole open transaction. Returns undefined if there is no such batch. */
   sendDirectly(): ProducerBatch | undefined {
     const [only] = this.#incomplete;
     if (only === undefined || this.#batches > 1 || this.#waiting.all.length > 0) return undefined;
@@ -147,7 +150,10 @@ export class Accumulator {
     return only;
   }
 
-  /** Commits the open transaction at the leader, behind its batches; undefined: they are not in one partition. */
+  /**
+   * Queues a commit marker after the open transaction's batches. Returns undefined unless they are all in one
+   * partition.
+   */
   sendMarker(): ProducerBatch | undefined {
     const [partition] = this.#written;
     if (partition === undefined || this.#written.size > 1 || this.#waiting.all.length > 0) return undefined;
@@ -159,7 +165,7 @@ export class Accumulator {
     return marker;
   }
 
-  /** Sends everything now; resolves when all that has been added so far is settled. */
+  /** Sends everything now, and resolves when all records added so far are settled. */
   async flush(): Promise<void> {
     const holders = [...this.#incomplete, ...this.#waiting.all];
     if (holders.length === 0) return;
@@ -172,7 +178,7 @@ export class Accumulator {
     this.#flushes--;
   }
 
-  /** What no sender has yet fails with `error`. */
+  /** Fails the records that no sender has taken yet. */
   abort(error: BarnabasError): void {
     this.#linger.close();
     this.#waiting.abort(error);
@@ -180,18 +186,18 @@ export class Accumulator {
     this.#endBurst();
   }
 
-  /** What is on its way fails with `error` too: answers that still come are ignored. */
+  /** Like `abort`, but also fails batches in flight. Late responses are ignored. */
   abandon(error: BarnabasError): void {
     this.abort(error);
     for (const partition of this.#partitions()) partition.lane.abort(error);
   }
 
-  /** Metadata has changed. */
+  /** Called when the metadata has changed. */
   refreshTopics(): void {
     for (const topic of this.#topics.values()) topic.refresh();
   }
 
-  /** There may be a producer id now. */
+  /** Called when a producer id may have become available. */
   idReady(): void {
     for (const partition of this.#partitions()) {
       partition.idReady();
@@ -203,7 +209,7 @@ export class Accumulator {
     for (const topic of this.#topics.values()) yield* topic.partitions;
   }
 
-  /** Of what the client knows already, unless records wait for it: they come first. */
+  /** Uses cached metadata, unless earlier records are waiting for the topic and must go first. */
   #topicInView(name: string): ProducerTopic | undefined {
     const metadata = this.#waiting.hasTopic(name) ? undefined : this.#parts.router.view.topic(name);
     if (metadata === undefined) return undefined;
@@ -228,7 +234,7 @@ export class Accumulator {
     this.#topics.set(metadata.name, topic);
   }
 
-  /** Puts a record into a batch. Undefined: there is no memory for another batch. */
+  /** Adds a record to a batch. Returns undefined if there is no memory for a new batch. */
   #place(
     topic: ProducerTopic,
     source: ProducerRecord,
@@ -272,7 +278,7 @@ export class Accumulator {
     return open.tryAppend(record, source, resolve);
   }
 
-  /** The batch takes no other records: its condition is theirs alone. */
+  /** Closes the batch, so that its condition applies to no other records. */
   #placeAlone(partition: ProducerPartition, batch: ProducerBatch, condition: WireCondition): void {
     batch.condition = condition;
     partition.closeOpen();
@@ -367,7 +373,7 @@ export class Accumulator {
     spend(batch.flushTokens);
     this.#waiting.placeAll();
     this.#endBurst();
-    // What has just been placed must not linger while others wait for its memory.
+    // Newly placed records must not linger while others wait for their memory.
     if (this.#waiting.isMemoryAwaited || this.#drainWaiters.length > 0) this.#linger.hurry();
   }
 

@@ -1,33 +1,32 @@
 /**
- * buffer.memory, as the buffers in which batches are built. A batch begins with a small buffer and
- * exchanges it for a larger one as it grows, so that it holds little more than it contains. Buffers go
- * from one batch to the next: a batch costs no allocation then, and the garbage collector is not
- * called for memory that it does not manage.
+ * Manages buffer.memory as a pool of batch buffers. A batch starts with a small buffer and exchanges it for a larger
+ * one as it grows, so little space is wasted. Reusing buffers avoids an allocation per batch, and garbage collections
+ * triggered by off-heap memory.
  *
  * Invariants:
- *   BM1  buffers that are taken hold no more than buffer.memory together
- *   BM2  a buffer is used again only when nothing reads it any more: its batch was sent once and
- *        acknowledged, so the leader has copied it. One that was sent twice may still be on its way
+ *   BM1  the buffers in use total at most buffer.memory
+ *   BM2  a buffer is reused only when nothing can still read it: its batch was sent once and acknowledged, so the
+ *        leader has copied it. A batch that was sent twice may still be in flight
  */
 import { BarnabasError, BATCH_HEADER_BYTES } from '@barnabas/protocol';
 
 const SMALLEST_BYTES = 16 * 1024;
-/** Larger buffers are rare, and left to the garbage collector. */
+/** Larger buffers are rare, and are left to the garbage collector. */
 const LARGEST_KEPT_BYTES = 1024 * 1024;
-/** What is kept while nothing is sent. */
+/** Maximum total size of the idle buffers in the pool. */
 const KEPT_BYTES = 8 * 1024 * 1024;
 
 export class BufferMemory {
-  /** What a batch begins with. */
+  /** The initial buffer size of a batch. */
   readonly smallestBytes: number;
   readonly #totalBytes: number;
   readonly #largestBytes: number;
-  /** Buffers to use again, by their length. */
+  /** Reusable buffers, by length. */
   readonly #kept = new Map<number, Buffer[]>();
   #keptBytes = 0;
   #freeBytes: number;
 
-  /** `batchBytes`: batch.size. `largestBytes`: what a batch may grow to. */
+  /** `batchBytes` is batch.size. `largestBytes` is the size to which a batch may grow. */
   constructor(totalBytes: number, batchBytes: number, largestBytes: number = batchBytes) {
     this.#totalBytes = Math.max(totalBytes, BATCH_HEADER_BYTES);
     this.#freeBytes = this.#totalBytes;
@@ -39,12 +38,12 @@ export class BufferMemory {
     return this.#freeBytes;
   }
 
-  /** Whether another batch may begin. */
+  /** Whether there is memory for another batch. */
   get hasRoom(): boolean {
     return this.#freeBytes >= this.smallestBytes;
   }
 
-  /** A buffer for a new batch; undefined while there is no memory. */
+  /** Returns a buffer for a new batch, or undefined if memory is exhausted. */
   take(): Buffer | undefined {
     if (!this.hasRoom) return undefined;
     this.#freeBytes -= this.smallestBytes;
@@ -52,8 +51,8 @@ export class BufferMemory {
   }
 
   /**
-   * A buffer of at least `neededBytes` for a smaller one, whose content is to be copied at once; undefined
-   * while there is no memory. Throws MESSAGE_TOO_LARGE where there never will be.
+   * Exchanges a buffer for one of at least `neededBytes`. The caller must copy the content immediately. Returns
+   * undefined if memory is exhausted, and throws MESSAGE_TOO_LARGE if the size can never fit.
    */
   exchange(buffer: Buffer, neededBytes: number): Buffer | undefined {
     if (neededBytes > this.#totalBytes) throw tooLarge(neededBytes, this.#totalBytes);
@@ -64,7 +63,7 @@ export class BufferMemory {
     return this.#buffer(bytes);
   }
 
-  /** Frees memory, and takes the buffer back if it may be used again. */
+  /** Frees memory, and returns the buffer to the pool if it is reusable. */
   release(bytes: number, buffer?: Buffer): void {
     this.#freeBytes += bytes;
     if (buffer === undefined || !this.#isKept(buffer.length)) return;
@@ -81,7 +80,7 @@ export class BufferMemory {
     return kept;
   }
 
-  /** Doubles up to the largest batch; what is larger gets what it needs. */
+  /** Sizes double up to the largest batch size. Larger requests get exactly what they need. */
   #sizeFor(neededBytes: number): number {
     let bytes = this.smallestBytes;
     while (bytes < neededBytes) bytes *= 2;

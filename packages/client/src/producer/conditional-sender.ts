@@ -1,6 +1,6 @@
 /**
- * A producer's appends on a condition, outside of transactions: from an application's records to one batch for one
- * partition. How it travels is produce/conditional-appends.ts.
+ * A producer's conditional appends outside transactions. Validates and encodes the application's records for one
+ * partition; dispatch/conditional-appends.ts sends them as one batch.
  */
 import { BarnabasError, noSuchPartition } from '@barnabas/protocol';
 import type { Record as BatchRecord } from '@barnabas/protocol';
@@ -59,7 +59,7 @@ export class ConditionalSender {
     }));
   }
 
-  /** A record without a key goes where the first one goes, which must say where. */
+  /** A record needs a partition or a key, unless there is a custom partitioner or the topic has only one partition. */
   #partitionOf(topic: TopicMetadata, source: ProducerRecord, { key }: BatchRecord): number {
     const count = topic.partitions.length;
     const { partitioner } = this.options;

@@ -1,10 +1,10 @@
-/** Conditions of appends as an application gives them, on their way to the wire. */
+/** Converts append conditions to their wire form. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Record as BatchRecord } from '@barnabas/protocol';
 import type { WireCondition } from './dispatch/outbound.js';
 import type { AppendCondition } from '../records.js';
 
-/** Throws INVALID_REQUEST for a condition that says nothing, or speaks of a key that the record does not have. */
+/** Throws INVALID_REQUEST if the condition is empty, or refers to the key of a record that has none. */
 export function toWire(condition: AppendCondition, first: Pick<BatchRecord, 'key'>): WireCondition {
   const { expectedLastOffset, expectedEndOffset, expectedKeys = [] } = condition;
   const keys = expectedKeys.map(({ key, lastOffset }) => ({ key: Buffer.from(key as string), lastOffset }));

@@ -1,4 +1,4 @@
-/** An application's record as the batch builder takes it. Refuses what is neither text nor bytes. */
+/** Converts an application's record for the batch builder. Rejects values that are neither strings nor bytes. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Record as BatchRecord, RecordHeader } from '@barnabas/protocol';
 import type { ProducerHeaders, ProducerRecord, RecordBytes } from '../records.js';

@@ -1,4 +1,4 @@
-/** Open batches by the time at which they are due: all linger equally long, so a queue and one timer do. */
+/** Open batches in order of due time. All linger equally long, so a queue and one timer suffice. */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { ProducerBatch } from './producer-batch.js';
 import type { BuiltBatch, ProducerPartition } from './producer-partition.js';
@@ -30,7 +30,7 @@ export class LingerQueue<B extends BuiltBatch<B> = ProducerBatch> {
     if (this.#timer === undefined) this.#arm(this.#lingerMs);
   }
 
-  /** Everything is due now. */
+  /** Makes all batches due now. */
   hurry(): void {
     if (this.#queue.length === 0) return;
     const all = this.#queue;

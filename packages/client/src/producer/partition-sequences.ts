@@ -1,18 +1,17 @@
 /**
- * Sequence numbers of one partition of an idempotent producer, as in KIP-98 and KIP-360.
+ * The sequence numbers of one partition of an idempotent producer, as in KIP-98 and KIP-360.
  *
- * A leader appends a batch only if its base sequence follows the last one that the leader has of this producer
- * id and epoch; it recognises the last five batches when they come again. So a batch keeps its number over all
- * retries. Batches get new numbers, in a new epoch, only when no batch with an old number can be in a log
- * without this producer knowing.
+ * A leader appends a batch only if its base sequence follows the last one for this producer id and epoch, and it
+ * detects retries of the last five batches. A batch therefore keeps its sequence across retries. Batches are
+ * renumbered, in a new epoch, only when no batch with an old number can be in a log without this producer knowing.
  *
  * Invariants:
- *   PS1  producer id, epoch and sequence together are given to one record only
- *   PS2  batches are renumbered only while none is in flight, and only where every attempt at the oldest
- *        batch was clearly refused: then it is in no log, and no batch numbered after it is either.
- *        That a leader does not have a batch proves nothing about another leader's log
- *   PS3  while it is unknown whether a batch that failed is in the log, no new number is given
- *   PS4  in a transaction no batch is renumbered, and none gets a number after a batch that failed
+ *   PS1  each combination of producer id, epoch and sequence is assigned to only one record
+ *   PS2  batches are renumbered only while none is in flight, and only if every attempt of the oldest batch was
+ *        definitely rejected: then neither it nor any later batch is in any log. A batch's absence from one leader's
+ *        log proves nothing about another's
+ *   PS3  no new sequence is assigned while it is unknown whether a failed batch is in the log
+ *   PS4  in a transaction, no batch is renumbered, and none is numbered after a failed batch
  */
 import { assert } from '@barnabas/common';
 import type { ProducerState } from '@barnabas/protocol';
@@ -21,7 +20,7 @@ import type { ProducerId, ProducerIdSource } from './producer-ids.js';
 const MAX_EPOCH = 2 ** 15 - 1;
 const SEQUENCES = 2 ** 31;
 
-/** A sealed batch, as far as numbers go. */
+/** The parts of a sealed batch that sequencing needs. */
 export interface Numbered {
   readonly recordCount: number;
   renumber(state: ProducerState): void;
@@ -31,7 +30,7 @@ export class PartitionSequences {
   readonly #ids: ProducerIdSource;
   #id: ProducerId | undefined;
   #next = 0;
-  /** A batch that was sent has failed, and it is not clear whether it is in the log. */
+  /** A sent batch failed, and it is unknown whether it is in the log. */
   #hasGap = false;
   /** Batches must be renumbered as soon as none is in flight. */
   #restart: 'no' | 'next-epoch' | 'new-id' = 'no';
@@ -41,7 +40,7 @@ export class PartitionSequences {
     this.#ids = ids;
   }
 
-  /** There is no producer id yet, or no longer: nothing may be sent. Asks for one. */
+  /** True while there is no producer id, so nothing may be sent. Reading it requests one. */
   get isBlocked(): boolean {
     return this.#id === undefined && this.#ids.get(this.#staleId) === undefined;
   }
@@ -51,7 +50,7 @@ export class PartitionSequences {
     return !this.#hasGap && this.#restart === 'no';
   }
 
-  /** The numbers of the next batch. */
+  /** Assigns the producer state of the next batch. */
   assign(recordCount: number): ProducerState {
     assert(this.mayAssign, 'no numbers are given while a gap is unresolved');
     const state = { ...this.#current(), baseSequence: this.#next };
@@ -59,26 +58,26 @@ export class PartitionSequences {
     return state;
   }
 
-  /** The leader has taken a batch in, and so has everything that was numbered before it. */
+  /** The leader accepted a batch, so it also has every batch numbered before it. */
   accepted(): void {
     this.#hasGap = false;
   }
 
-  /** A batch that was sent has failed. */
+  /** Records that a sent batch failed. */
   failed(): void {
     this.#hasGap = true;
   }
 
-  /** The leader has lost track of the numbers, or refuses the epoch. */
+  /** Requests renumbering, because the leader lost the sequence state or rejects the epoch. */
   restart(how: 'next-epoch' | 'new-id'): void {
     if (this.#restart !== 'new-id') this.#restart = how;
   }
 
-  /** Nothing is on its way, and `resend` is next. */
+  /** Called when nothing is in flight. The `resend` batches go next. */
   drained(resend: readonly Numbered[]): void {
     if (this.#ids.isFixed) return;
-    // With batches still to be sent again a gap resolves itself: the leader takes the next one in, or
-    // refuses it, which is when a restart is asked for.
+    // If retries are pending, a gap resolves itself: the leader either accepts the next batch, or rejects it, which
+    // requests a restart.
     if (this.#hasGap && resend.length === 0 && this.#restart === 'no') this.#restart = 'next-epoch';
     if (this.#restart === 'no' || this.#id === undefined) return;
     const isNewId = this.#restart === 'new-id' || this.#id.producerEpoch >= MAX_EPOCH;
@@ -90,7 +89,7 @@ export class PartitionSequences {
     if (this.#id !== undefined) this.#renumber(resend);
   }
 
-  /** There may be a producer id now, for `resend` first. */
+  /** Called when a producer id may have become available. The `resend` batches are numbered first. */
   idReady(resend: readonly Numbered[]): void {
     if (this.#id !== undefined || this.isBlocked) return;
     this.#renumber(resend);
@@ -111,7 +110,7 @@ function nextEpoch({ producerId, producerEpoch }: ProducerId): ProducerId {
   return { producerId, producerEpoch: producerEpoch + 1 };
 }
 
-/** The numbers of what follows `recordCount` records. Sequences begin again at 0 after 2^31 - 1. */
+/** Returns the producer state after `recordCount` records. Sequences wrap to 0 after 2^31 - 1. */
 export function sequenceAfter(state: ProducerState, recordCount: number): ProducerState {
   if (state.baseSequence < 0) return state;
   return { ...state, baseSequence: (state.baseSequence + recordCount) % SEQUENCES };

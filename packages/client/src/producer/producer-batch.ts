@@ -1,8 +1,8 @@
 /**
- * A batch of a producer's records, from its first record to its outcome: the builder while it is
- * open, the finished bytes once it is sealed, and the promises of its records.
+ * A producer's batch, from its first record to its outcome. It holds the builder while open, the encoded bytes once
+ * sealed, and its records' promises.
  *
- * Hot: everything here that runs for each record allocates nothing beyond array slots.
+ * This is a hot path: per-record code allocates nothing but array slots.
  */
 import { assert } from '@barnabas/common';
 import {
@@ -22,9 +22,9 @@ import { traceparentIn } from '../tracing.js';
 import { sequenceAfter } from './partition-sequences.js';
 
 /**
- * The end of a record's promise; a rejected promise rejects it. Only this end is kept: two functions
- * for each of some hundred thousand records on their way are what the garbage collector would be
- * busy with most.
+ * The resolve function of a record's promise; passing it a rejected promise rejects the record. The reject function is
+ * not kept, because two functions for each of several hundred thousand pending records would dominate garbage
+ * collection.
  */
 export type Resolve = (metadata: RecordMetadata | Promise<never>) => void;
 
@@ -39,14 +39,14 @@ export interface ProducerBatchParts {
   readonly partition: number;
   readonly builder: BatchBuilderOptions;
   readonly memory: BufferMemory;
-  /** What it may grow to after `extend`. */
+  /** The size to which the batch may grow after `extend`. */
   readonly extendedBytes: number;
   readonly isIdempotent: boolean;
-  /** Keep records as the application gave them, for its interceptors. */
+  /** Whether to keep the original records for interceptors. */
   readonly keepsSources: boolean;
   readonly createdMs: number;
   readonly deadlineMs: number;
-  /** Called once, after the records' promises. */
+  /** Called once, after the records' promises are settled. */
   readonly onSettled: (batch: ProducerBatch, outcome: AppendResult | BarnabasError) => void;
 }
 
@@ -58,7 +58,7 @@ export class ProducerBatch implements OutboundBatch {
   readonly #parts: ProducerBatchParts;
   #builder: BatchBuilder | undefined;
   #buffer: Buffer | undefined;
-  /** Of buffer.memory. */
+  /** The bytes of buffer.memory that the batch holds. */
   #heldBytes: number;
   readonly #resolves: Resolve[] = [];
   readonly #timestamps: number[] = [];
@@ -69,17 +69,17 @@ export class ProducerBatch implements OutboundBatch {
   ordinal = 0;
   isUncertain = false;
   isSettled = false;
-  /** Has waited for long enough (linger.ms), or must be sent without waiting: by a flush, for example. */
+  /** The batch has lingered for linger.ms, or must be sent immediately, for example because of a flush. */
   isDue = false;
   isExtended = false;
-  /** A whole transaction, which commits as it is appended: without the transactional flag. */
+  /** The batch is a whole transaction. It is sent without the transactional flag, so appending it commits it. */
   isDirect = false;
-  /** The marker that commits the batches before it, and no records. */
+  /** The batch holds no records, only the marker that commits the earlier batches. */
   isMarker = false;
   condition: WireCondition | undefined;
   readonly flushTokens: FlushToken[] = [];
 
-  /** Built in `buffer`, which comes from `parts.memory`; without one in memory of its own. */
+  /** `buffer` comes from `parts.memory`. Without it, the batch allocates its own memory. */
   constructor(parts: ProducerBatchParts, buffer?: Buffer) {
     this.#parts = parts;
     this.#buffer = buffer;
@@ -88,12 +88,12 @@ export class ProducerBatch implements OutboundBatch {
     this.#builder = new BatchBuilder({ ...parts.builder, ...memory });
   }
 
-  /** The leader commits the transaction with it. */
+  /** Whether appending this batch commits the transaction. */
   get commits(): boolean {
     return this.isDirect || this.isMarker;
   }
 
-  /** Commits what its producer has written to the partition. */
+  /** Creates a marker that commits the producer's writes to the partition. */
   static marker(parts: Omit<ProducerBatchParts, 'builder' | 'keepsSources'>, timestamp: number): ProducerBatch {
     const marker = new ProducerBatch({ ...parts, builder: MARKER_BATCH, keepsSources: false });
     marker.isMarker = true;
@@ -124,7 +124,7 @@ export class ProducerBatch implements OutboundBatch {
     return this.#builder?.sizeInBytes ?? this.bytes.length;
   }
 
-  /** Takes the record, or returns false where the batch is full. Throws where it fits no batch. */
+  /** Appends the record, or returns false if the batch is full. Throws if the record is too large for any batch. */
   tryAppend(record: BatchRecord, source: ProducerRecord | undefined, resolve: Resolve): boolean {
     if (this.#builder === undefined || !this.#builder.tryAppend(record)) return false;
     this.#resolves.push(resolve);
@@ -133,7 +133,7 @@ export class ProducerBatch implements OutboundBatch {
     return true;
   }
 
-  /** It takes more than batch.size from now on. */
+  /** Lets the batch grow beyond batch.size. */
   extend(): void {
     this.isExtended = true;
     this.#builder?.extendTo(this.#parts.extendedBytes);
@@ -143,7 +143,7 @@ export class ProducerBatch implements OutboundBatch {
     return this.#builder === undefined;
   }
 
-  /** Makes the bytes. */
+  /** Encodes the batch. */
   seal(given: ProducerState = NO_PRODUCER): void {
     assert(this.#builder !== undefined, 'a batch is sealed once');
     const state: BatchState = this.isDirect
@@ -156,16 +156,18 @@ export class ProducerBatch implements OutboundBatch {
     this.#state = state;
   }
 
-  /** Gives the sealed batch another place in another epoch. The caller knows that it is in no log. */
+  /** Gives the sealed batch a new sequence in a new epoch. The caller must know that it is in no log. */
   renumber(state: ProducerState): void {
     setProducerState(this.bytes, 0, state);
     this.#state = state;
     this.isUncertain = false;
   }
 
-  /** Two sealed batches with half of the records each under the same numbers, which settle the records' promises in its place. */
+  /**
+   * Splits the batch into two sealed halves, which keep the same sequence numbers and take over the records' promises.
+   */
   split(): readonly [ProducerBatch, ProducerBatch] {
-    // Two batches need the transaction that one could do without.
+    // Unlike a single batch, two batches need a real transaction to be atomic.
     if (this.isDirect) this.#state = { ...this.#state, isTransactional: true };
     this.isDirect = false;
     const records = decodeRecords(this.bytes);
@@ -193,23 +195,23 @@ export class ProducerBatch implements OutboundBatch {
     this.#release();
   }
 
-  /** No record got into it. */
+  /** Frees a batch that never received a record. */
   discard(): void {
     this.#freeMemory(true);
   }
 
-  /** Its records have gone into others, which tell their senders. */
+  /** Retires a batch whose records have moved to other batches, which now settle them. */
   supersede(): void {
     this.isSettled = true;
     this.#release();
   }
 
-  /** The records as the application gave them; empty unless they are kept. */
+  /** The original records; empty unless `keepsSources` is set. */
   get sources(): readonly ProducerRecord[] {
     return this.#sources;
   }
 
-  /** Of the first record that is traced; records are kept where there is a tracer. */
+  /** The trace context of the first traced record. Original records are kept whenever there is a tracer. */
   get traceparent(): string | undefined {
     for (const { headers } of this.#sources) {
       const traceparent = traceparentIn(headers);
@@ -218,7 +220,7 @@ export class ProducerBatch implements OutboundBatch {
     return undefined;
   }
 
-  /** Metadata of one record of a batch that was appended. */
+  /** Returns the metadata of one record in an appended batch. */
   metadata(result: AppendResult, index: number): RecordMetadata {
     const { topic, partition } = this.#parts;
     const { baseOffset, logAppendTimeMs } = result;
@@ -245,7 +247,7 @@ export class ProducerBatch implements OutboundBatch {
     return larger;
   }
 
-  /** `isRead`: nothing looks at the buffer any more (B2 of BufferMemory). */
+  /** `isRead` means that nothing can still read the buffer (BM2 of BufferMemory). */
   #freeMemory(isRead: boolean): void {
     this.#parts.memory.release(this.#heldBytes, isRead ? this.#buffer : undefined);
     if (isRead) this.bytes = NOT_SEALED;
@@ -253,7 +255,7 @@ export class ProducerBatch implements OutboundBatch {
     this.#heldBytes = 0;
   }
 
-  /** A batch that was given up stays in its sender until it comes back: without what it held. */
+  /** Drops references, because an abandoned batch stays in its sender until its request completes. */
   #release(): void {
     this.#resolves.length = 0;
     this.#sources.length = 0;

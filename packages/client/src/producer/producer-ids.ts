@@ -1,7 +1,7 @@
 /**
- * The producer id of an idempotent producer (KIP-98), shared by its partitions. Each partition counts
- * its own epochs from the one that came with the id: a leader judges epochs partition by partition, and
- * no other producer has the id.
+ * The producer id of an idempotent producer (KIP-98), shared by its partitions. Each partition bumps its own epoch,
+ * starting from the one issued with the id. This is safe because leaders validate epochs per partition, and no other
+ * producer has the id.
  */
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -12,11 +12,11 @@ export interface ProducerId {
   readonly producerEpoch: number;
 }
 
-/** Where partitions get the id from. */
+/** Supplies the producer id to partitions. */
 export interface ProducerIdSource {
-  /** The id, if there is one other than `stale`; otherwise one is asked for. */
+  /** Returns the id, unless there is none or it equals `stale`. In that case a new one is requested. */
   get(stale?: number): ProducerId | undefined;
-  /** Of a transaction: its coordinator alone gives epochs. A batch that fails ends it. */
+  /** True in a transaction, where only the coordinator assigns epochs and a failed batch ends the transaction. */
   readonly isFixed: boolean;
 }
 
@@ -36,11 +36,11 @@ export class TransactionId implements ProducerIdSource {
 
 export interface ProducerIdsParts {
   readonly router: ClusterRouter;
-  /** How long to go on asking. */
+  /** How long to keep requesting an id. */
   readonly timeoutMs: number;
-  /** There is an id now, or another. */
+  /** Called when a new id is available. */
   readonly onReady: () => void;
-  /** There will be none. */
+  /** Called when no id could be obtained. */
   readonly onFailed: (error: BarnabasError) => void;
 }
 
@@ -54,7 +54,7 @@ export class ProducerIds implements ProducerIdSource {
     this.#parts = parts;
   }
 
-  /** The id, if there is one other than `stale`; otherwise one is asked for. */
+  /** Returns the id, unless there is none or it equals `stale`. In that case a new one is requested. */
   get(stale?: number): ProducerId | undefined {
     if (this.#current !== undefined && this.#current.producerId !== stale) return this.#current;
     if (!this.#isAsking) void this.#ask();

@@ -1,6 +1,6 @@
 /**
- * One partition as a producer sees it: the open batch, full ones that wait, and what to do when its
- * leader refuses one. The sender behind it keeps the order; partition-sequences.ts keeps the numbers.
+ * A producer's state for one partition: the open batch, the queue of full batches, and the handling of rejected ones.
+ * Its sender preserves the order, and partition-sequences.ts assigns sequence numbers.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, ProducerState } from '@barnabas/protocol';
@@ -14,17 +14,17 @@ import { PartitionSequences } from './partition-sequences.js';
 import type { ProducerBatch } from './producer-batch.js';
 import type { ProducerIdSource } from './producer-ids.js';
 
-/** A batch that takes records until it is sealed. */
+/** A batch that accepts records until it is sealed. */
 export interface BuiltBatch<B> extends OutboundBatch {
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly createdMs: number;
-  /** Has waited for long enough (linger.ms), or must be sent without waiting: by a flush, for example. */
+  /** The batch has lingered for linger.ms, or must be sent immediately, for example because of a flush. */
   readonly isDue: boolean;
-  /** Makes the bytes. */
+  /** Encodes the batch. */
   seal(state?: ProducerState): void;
-  /** Gives the sealed batch another place in another epoch. The caller knows that it is in no log. */
+  /** Gives the sealed batch a new sequence in a new epoch. The caller must know that it is in no log. */
   renumber(state: ProducerState): void;
-  /** Sealed batches with some of the records each under the same numbers, which settle these in its place. */
+  /** Splits the batch into sealed parts, which keep the same sequence numbers and take over settling the records. */
   split(): readonly B[];
 }
 
@@ -34,29 +34,32 @@ export interface ProducerPartitionParts<B> {
   /** Undefined for a producer that is not idempotent. */
   readonly ids: ProducerIdSource | undefined;
   readonly retries: number;
-  /** Clients wait for the outcome at a node: they hear soon that a disk is full or replicas are missing, and decide for themselves. */
+  /**
+   * For a node whose clients await the outcome: report a full disk or missing replicas early, and let the clients
+   * decide.
+   */
   readonly tellsOfDisks?: boolean;
-  /** A batch's records have gone into two others. */
+  /** Called when a batch has been split in two. */
   readonly onSplit: (batch: B, halves: readonly B[]) => void;
 }
 
 const RETRY = { kind: 'retry' } as const;
 const OF_SIZE: ReadonlySet<ErrorName> = new Set(['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE']);
-/** What a leader refuses a batch with although some of its records may be right. */
+/** Errors that reject a batch although some of its records may be valid. */
 const OF_SOME_RECORDS: ReadonlySet<ErrorName> = new Set([...OF_SIZE, 'INVALID_RECORD', 'INVALID_TIMESTAMP']);
-/** The leader has the batch but no longer knows where. */
+/** The leader has the batch but no longer knows its offset. */
 const APPENDED_SOMEWHERE: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
 
 export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements BatchFeed<B> {
-  /** Its sender. Programs know it by this name. */
+  /** The partition's sender. The name is kept for compatibility. */
   readonly lane: PartitionSender<B>;
-  /** The batch that takes records now. */
+  /** The batch that currently accepts records. */
   open: B | undefined;
   readonly #parts: ProducerPartitionParts<B>;
   readonly #full: B[] = [];
   readonly #sequences: PartitionSequences | undefined;
   readonly #lastingRefusals = new LastingRefusals();
-  /** The leader has refused a batch for its size: none grows beyond batch.size any more. */
+  /** The leader rejected a batch as too large, so batches no longer grow beyond batch.size. */
   #isSizeRefused = false;
 
   constructor(parts: ProducerPartitionParts<B>) {
@@ -71,45 +74,45 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return this.#parts.partition;
   }
 
-  /** Batches that wait to be sent for the first time. */
+  /** The number of batches waiting for their first attempt. */
   get queueLength(): number {
     return this.#full.length + (this.open === undefined ? 0 : 1);
   }
 
-  /** When the batch that waits the longest to be sent took its first record; undefined if none is due. */
+  /** The creation time of the oldest batch that is due; undefined if none is. */
   get waitingSinceMs(): number | undefined {
     return this.#due?.createdMs;
   }
 
-  /** The open batch takes no more. */
+  /** Closes the open batch to further records. */
   closeOpen(): void {
     if (this.open === undefined) return;
     this.#full.push(this.open);
     this.open = undefined;
   }
 
-  /** Sends a batch behind all that there is. */
+  /** Queues a batch after all existing ones. */
   add(batch: B): void {
     this.closeOpen();
     this.#full.push(batch);
   }
 
   /**
-   * A batch that has batch.size would only wait behind others. It may go on taking records: the few batches that can be
-   * on their way at once carry more then, and the leader has fewer to write. Without sequences all that wait go together
-   * in any case.
+   * Whether a batch may grow beyond batch.size because it would only wait behind others. The few in-flight batches then
+   * carry more data, and the leader writes fewer. Without sequences this is unnecessary, because all waiting batches
+   * are sent together.
    */
   get mayExtend(): boolean {
     if (this.#sequences === undefined || this.#isSizeRefused) return false;
     return this.#full.length > 0 || this.lane.isFull;
   }
 
-  /** There may be a producer id now. */
+  /** Called when a producer id may have become available. */
   idReady(): void {
     this.#sequences?.idReady(this.lane.resend);
   }
 
-  /** Settles everything that has not been sent. */
+  /** Fails all unsent batches. */
   abort(error: BarnabasError): void {
     this.closeOpen();
     for (const batch of this.#full.splice(0)) batch.settle(error);
@@ -125,7 +128,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
   }
 
   next(): B {
-    // An open batch goes on taking records until this moment: the longer leaders are busy, the fuller it is.
+    // The open batch accepts records until now, so batches get fuller while leaders are busy.
     if (this.#full.length === 0) this.closeOpen();
     const batch = this.#full.shift() as B;
     batch.seal(this.#sequences?.assign(batch.recordCount));
@@ -164,7 +167,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
 
   expire(nowMs: number): number {
     if (this.open !== undefined && this.open.deadlineMs <= nowMs) this.closeOpen();
-    // All have the same time to live, so the first is the first to expire.
+    // All batches have the same timeout, so they expire in order.
     for (let batch = this.#full[0]; batch !== undefined && batch.deadlineMs <= nowMs; batch = this.#full[0]) {
       this.#full.shift();
       batch.settle(this.#neverSent(batch));
@@ -172,17 +175,17 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return (this.#full[0] ?? this.open)?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** What would be sent next if the sender took one now. */
+  /** The batch that the sender would take next. */
   get #due(): B | undefined {
     return this.#full[0] ?? (this.open?.isDue === true ? this.open : undefined);
   }
 
   /**
-   * KIP-360. A batch refused behind one that is still to be sent again: its refusal follows from the other's.
-   * A batch refused as the oldest, with every attempt clearly refused, is in no log, so that no batch numbered
-   * after it can be either, and all of them may be renumbered. A batch of which an attempt had no clear answer
-   * is never renumbered, whatever a leader says: the leader speaks of its own log, and a leader that
-   * has the batch may lead again (PS2). Such a batch fails, and its error says that it may have been written.
+   * Handles sequence errors (KIP-360). If an earlier batch still awaits a retry, this error is a consequence of that
+   * one. If this is the oldest batch and every attempt was definitely rejected, neither it nor any later batch is in a
+   * log, so all may be renumbered. A batch with an attempt of unknown outcome is never renumbered: a leader knows only
+   * its own log, and one that has the batch may lead again (PS2). Such a batch fails with an error saying that it may
+   * have been written.
    */
   #judgeNumbers(batch: B, error: BarnabasError, isOldest: boolean): Verdict<B> {
     if (this.#sequences === undefined) return { kind: 'fail', error };
@@ -193,10 +196,13 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return this.#retry(batch, error);
   }
 
-  /** The topic allows less than this producer's batch.size, or one record breaks a rule: the others are sent without it. */
+  /**
+   * Splits a batch that exceeds the topic's size limit or has an invalid record, so that the valid records are still
+   * sent.
+   */
   #judgeRecords(batch: B, error: BarnabasError): Verdict<B> {
     this.#isSizeRefused ||= OF_SIZE.has(error.errorName);
-    // What may be in the log already must not be split: its halves would not be recognised there.
+    // Never split a batch that may be in the log, because its halves would not be detected as duplicates.
     if (batch.recordCount === 1 || batch.isUncertain || batch.isSettled) return { kind: 'fail', error };
     const batches = batch.split();
     this.#parts.onSplit(batch, batches);

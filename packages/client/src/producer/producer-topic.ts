@@ -1,4 +1,4 @@
-/** A topic as a producer sees it: its partitions, and which of them a record goes to. */
+/** A producer's state for one topic: its partitions, and the choice of partition for each record. */
 import type { Clock, Random } from '@barnabas/common';
 import { BarnabasError, noSuchPartition } from '@barnabas/protocol';
 import type { Record as BatchRecord } from '@barnabas/protocol';
@@ -45,7 +45,7 @@ export class ProducerTopic implements PartitionerTopic {
     return this.#partitionCount;
   }
 
-  /** Those that have had records. */
+  /** The partitions that have received records. */
   get partitions(): readonly ProducerPartition[] {
     return this.#partitions.filter((partition) => partition !== undefined);
   }
@@ -54,19 +54,19 @@ export class ProducerTopic implements PartitionerTopic {
     return (this.#parts.view.topic(this.name)?.partitions[partition]?.leader ?? -1) >= 0;
   }
 
-  /** Partitions are only ever added; a topic that is not known now keeps what it had. */
+  /** Partitions are only ever added. If the topic is currently unknown, the count stays unchanged. */
   refresh(): void {
     this.#partitionCount = this.#parts.view.topic(this.name)?.partitions.length ?? this.#partitionCount;
   }
 
-  /** Whether the sticky partition is what decides for this record. */
+  /** Whether sticky partitioning applies to this record. */
   isSticky(source: ProducerRecord, record: BatchRecord): boolean {
     const { partitioner, partitionerIgnoreKeys } = this.#parts.options;
     if (source.partition !== undefined || partitioner !== undefined) return false;
     return record.key === null || partitionerIgnoreKeys;
   }
 
-  /** The partition of a record. */
+  /** Chooses the partition for a record. */
   choose(source: ProducerRecord, record: BatchRecord, isSticky: boolean): ProducerPartition {
     if (isSticky) return this.partition(this.#sticky.choose(this.#hasOpenBatch));
     if (source.partition !== undefined) return this.partition(this.#checked(source.partition));
@@ -79,12 +79,15 @@ export class ProducerTopic implements PartitionerTopic {
     this.#sticky.transactionBegins();
   }
 
-  /** That many bytes have gone to the sticky partition. */
+  /** Counts bytes written to the sticky partition. */
   wroteSticky(bytes: number): void {
     this.#sticky.wrote(bytes);
   }
 
-  /** The open batch of the sticky partition has batch.size. Returns whether another partition is the sticky one now. */
+  /**
+   * Called when the sticky partition's open batch reaches batch.size. Returns whether a new sticky partition was
+   * chosen.
+   */
   stickyBatchFull(): boolean {
     return this.#sticky.batchFull();
   }
@@ -109,7 +112,7 @@ export class ProducerTopic implements PartitionerTopic {
       throw new BarnabasError('INVALID_PARTITIONS', `a partition is a whole number from 0, not ${partition}`);
     }
     if (partition < this.#partitionCount) return partition;
-    // It may have been added a moment ago.
+    // The partition may have just been added.
     this.#parts.view.requestRefresh();
     throw noSuchPartition({ topic: this.name, partition }, this.#partitionCount);
   }

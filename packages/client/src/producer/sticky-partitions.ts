@@ -1,25 +1,25 @@
 /**
- * The partition for records without keys (KIP-480, KIP-794): one partition until a batch's worth has
- * gone to it, then another at random, so that batches fill and partitions get the same number of
- * bytes. With adaptive partitioning, partitions with longer queues are chosen less often: a slow
- * broker does not fill the buffer memory.
+ * Sticky partitioning for records without keys (KIP-480, KIP-794). It uses one partition for a batch's worth of bytes
+ * and then picks another at random, so that batches fill up and partitions get equal bytes. Adaptive partitioning picks
+ * partitions with longer queues less often, so that a slow broker does not fill the buffer memory.
  *
- * The records of one transaction stay together for longer: in one partition its leader can commit them.
+ * A transaction sticks to a partition for longer, because a single-partition transaction can be committed by its
+ * leader.
  */
 import type { Random } from '@barnabas/common';
 import type { PartitionerTopic } from './partitioner.js';
 
 export interface StickyOptions {
-  /** Bytes after which to move on: batch.size. */
+  /** The number of bytes after which to switch partitions: batch.size. */
   readonly stickyBytes: number;
   readonly random: Random;
-  /** Batches that wait for a partition; undefined where load does not matter. */
+  /** Returns the number of batches queued for a partition. Undefined disables adaptive partitioning. */
   readonly queueLength: ((partition: number) => number) | undefined;
-  /** Nothing has been sent to it for long although there is something. Default never. */
+  /** Whether the partition's batches have been waiting too long to be sent. By default none is stuck. */
   readonly isStuck?: (partition: number) => boolean;
 }
 
-/** What a transaction may bring to one partition before it moves on. */
+/** The bytes that a transaction may write to one partition before switching. */
 const TRANSACTION_BYTES = 1024 * 1024;
 
 export class StickyPartitions {
@@ -27,7 +27,7 @@ export class StickyPartitions {
   readonly #options: StickyOptions;
   #current = -1;
   #bytes = 0;
-  /** Bytes after which to move on now. */
+  /** The current switching threshold. */
   #stickyBytes: number;
 
   constructor(topic: PartitionerTopic, options: StickyOptions) {
@@ -36,7 +36,7 @@ export class StickyPartitions {
     this.#stickyBytes = options.stickyBytes;
   }
 
-  /** What comes now is of another transaction than what came before. */
+  /** Called when a new transaction begins. */
   transactionBegins(): void {
     const { stickyBytes } = this.#options;
     if (this.#bytes >= stickyBytes) this.#move();
@@ -44,8 +44,8 @@ export class StickyPartitions {
   }
 
   /**
-   * The partition for the next record. `hasOpenBatch` tells of the partition chosen last; while it has
-   * one, staying fills it, up to twice the bytes.
+   * Returns the partition for the next record. While `hasOpenBatch` is true for the current partition, it stays there
+   * to fill that batch, up to twice the byte threshold.
    */
   choose(hasOpenBatch: (partition: number) => boolean): number {
     const stickyBytes = this.#stickyBytes;
@@ -55,14 +55,14 @@ export class StickyPartitions {
     return this.#current;
   }
 
-  /** That many bytes have gone to the current partition. */
+  /** Counts bytes written to the current partition. */
   wrote(bytes: number): void {
     this.#bytes += bytes;
   }
 
   /**
-   * The open batch of the current partition has batch.size. Where most of the bytes have been used up, the next record
-   * goes elsewhere. Returns whether it does.
+   * Called when the current partition's open batch reaches batch.size. Switches partitions if at least half of the byte
+   * threshold is used, and returns whether it did.
    */
   batchFull(): boolean {
     const isDue = this.#bytes * 2 >= this.#stickyBytes;
@@ -77,7 +77,7 @@ export class StickyPartitions {
     this.#current = queueLength === undefined ? this.#uniform(candidates) : this.#byLoad(candidates, queueLength);
   }
 
-  /** Partitions with a leader that takes batches, or with any, or all where none has one. */
+  /** Returns the partitions that have a leader and are not stuck, or else those with a leader, or else all. */
   #candidates(): readonly number[] {
     const all = Array.from({ length: this.#topic.partitionCount }, (_, partition) => partition);
     const available = all.filter((partition) => this.#topic.isAvailable(partition));
@@ -89,7 +89,7 @@ export class StickyPartitions {
     return candidates[this.#options.random.below(candidates.length)] ?? 0;
   }
 
-  /** As Kafka: a partition's weight is the longest queue plus one, less its own queue. */
+  /** As in Kafka, a partition's weight is the longest queue length plus one, minus its own queue length. */
   #byLoad(candidates: readonly number[], queueLength: (partition: number) => number): number {
     const lengths = candidates.map(queueLength);
     const longest = lengths.reduce((most, length) => Math.max(most, length), 0);

@@ -1,6 +1,6 @@
 /**
- * Records that cannot be placed yet: their topic is not known, or buffer.memory is full. They wait in
- * the order in which they came, for max.block.ms at most.
+ * Holds records that cannot enter a batch yet, because their topic is unknown or buffer.memory is full. They wait in
+ * arrival order for at most max.block.ms.
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
@@ -11,12 +11,12 @@ import type { ProducerRecord } from '../records.js';
 import type { WireCondition } from './dispatch/outbound.js';
 import type { FlushToken, Resolve } from './producer-batch.js';
 
-/** A record on its way into a batch. */
+/** A record that has not entered a batch yet. */
 export interface PendingRecord {
   readonly source: ProducerRecord;
   readonly record: BatchRecord;
   readonly resolve: Resolve;
-  /** It makes a batch of its own. */
+  /** A record with a condition forms its own batch. */
   readonly condition?: WireCondition | undefined;
 }
 
@@ -26,11 +26,11 @@ export interface WaitingRecord extends PendingRecord {
 }
 
 /**
- * What may wait for topics before the producer asks to be left in peace. Enough to bridge the asking;
- * a loop that never looks up would otherwise put all it has here.
+ * The bytes that may wait for topic metadata before the producer signals backpressure. This is enough to cover the
+ * lookup; without a limit, a tight send loop would queue all its records here.
  */
 const TOPIC_WAIT_BYTES = 1024 * 1024;
-/** A record's fields beside key and value, roughly. */
+/** The approximate size of a record apart from its key and value. */
 const RECORD_OVERHEAD_BYTES = 64;
 
 export interface WaitingRoomParts {
@@ -39,13 +39,13 @@ export interface WaitingRoomParts {
   readonly allowAutoCreateTopics: boolean;
   readonly bufferMemory: number;
   readonly onTopicKnown: (metadata: TopicMetadata) => void;
-  /** Puts the record into a batch; false while there is no memory for it. Throws for one that no batch takes. */
+  /** Adds the record to a batch. Returns false if there is no memory, and throws if no batch could hold it. */
   readonly tryPlace: (record: WaitingRecord) => boolean;
-  /** The record has failed; it has no part in anything any more. */
+  /** Called when a record has failed and been removed. */
   readonly onRefused: (record: WaitingRecord, error: BarnabasError) => void;
-  /** A record has begun to wait for memory, and what holds it must not linger. */
+  /** Called when a record starts waiting for memory, so the batches that hold memory must not linger. */
   readonly onMemoryAwaited: () => void;
-  /** Fewer records wait for topics than did. */
+  /** Called when the number of records waiting for topics has decreased. */
   readonly onTopicsServed: () => void;
 }
 
@@ -60,12 +60,12 @@ export class WaitingRoom {
     this.#parts = parts;
   }
 
-  /** Records wait for memory: whatever comes now waits behind them. */
+  /** Whether records are waiting for memory. New records must queue behind them. */
   get isMemoryAwaited(): boolean {
     return this.#forMemory.length > 0;
   }
 
-  /** So much waits for topics that no more should come. */
+  /** Whether the records waiting for topics have reached the limit. */
   get isTopicAwaited(): boolean {
     return this.#topicBytes >= TOPIC_WAIT_BYTES;
   }
@@ -95,7 +95,7 @@ export class WaitingRoom {
     this.#awaitMemory(this.#enter(pending));
   }
 
-  /** Memory may have been freed: places what can be placed, in order. */
+  /** Places as many waiting records as possible, in order. Call it when memory may have been freed. */
   placeAll(): void {
     let placed = 0;
     for (const entry of this.#forMemory) {
@@ -109,7 +109,7 @@ export class WaitingRoom {
     this.#armMemoryTimer();
   }
 
-  /** Everything that waits fails. */
+  /** Fails all waiting records. */
   abort(error: BarnabasError): void {
     const entries = this.all;
     this.#memoryTimer?.cancel();
@@ -129,7 +129,7 @@ export class WaitingRoom {
     return { ...pending, deadlineMs: this.#now() + this.#parts.maxBlockMs, flushTokens: [] };
   }
 
-  /** Each asks for as long as its first record may wait; those that came later ask again. */
+  /** Each lookup lasts until the first record's deadline, and is repeated for later records. */
   async #askForTopic(topic: string): Promise<void> {
     const { router, allowAutoCreateTopics } = this.#parts;
     for (let first = this.#byTopic.get(topic)?.[0]; first !== undefined; first = this.#byTopic.get(topic)?.[0]) {
@@ -159,7 +159,7 @@ export class WaitingRoom {
     const entries = this.#byTopic.get(topic) ?? [];
     const isOver = ({ deadlineMs }: WaitingRecord): boolean => !error.retriable || deadlineMs <= this.#now() + 1;
     const left = entries.filter((entry) => !isOver(entry));
-    // The first always goes, or this would ask for ever.
+    // Always fail at least the first record, or the lookup would repeat forever.
     const failed = left.length === entries.length ? entries.slice(0, 1) : entries.filter(isOver);
     const waiting = entries.filter((entry) => !failed.includes(entry));
     if (waiting.length > 0) this.#byTopic.set(topic, waiting);

@@ -1,11 +1,11 @@
 /**
- * Appends finished batches of others: what a gateway does with the batches of its clients. Each sender
- * keeps the order of its own batches; senders of different clients do not wait for each other.
+ * Forwards batches that others have built, as a gateway does for its clients. Each sender preserves the order of its
+ * own batches, and the senders of different clients do not wait for each other.
  *
- * A batch without producer id and sequence is sent again only where the first attempt is known not
- * to have been appended. With them it is sent again until its deadline, in order, and what the leader
- * says about sequences goes back to the client, who numbered the batches. The client takes a clear refusal
- * for a proof that the batch is nowhere: after an attempt without a clear answer it gets none.
+ * A batch without a producer id and sequence is retried only if the first attempt is known not to have been appended. A
+ * batch with them is retried in order until its deadline, and sequence errors go back to the client that numbered it.
+ * The client treats a definite rejection as proof that the batch is in no log, so it never gets one after an attempt
+ * with an unknown outcome.
  */
 import { BarnabasError, forEachBatch, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../../cluster/cluster-router.js';
@@ -17,9 +17,9 @@ import type { BatchFeed, Verdict } from './partition-sender.js';
 import { ProduceDispatcher } from './produce-dispatcher.js';
 
 export interface BatchForwarderOptions {
-  /** Requests on their way to one leader at once. */
+  /** Maximum number of in-flight requests per leader. */
   readonly maxInFlight: number;
-  /** Bytes of batches in one request; a larger batch goes alone. */
+  /** Maximum batch bytes per request. A larger batch is sent alone. */
   readonly maxRequestSize: number;
   readonly requestTimeoutMs: number;
 }
@@ -41,7 +41,9 @@ export class BatchForwarder {
     );
   }
 
-  /** An ordered way to a partition. Costs little; make one for each client stream, partition and acks. */
+  /**
+   * Creates an ordered forwarder for a partition. It is cheap: create one per client stream, partition and acks value.
+   */
   forPartition(topic: string, partition: number, acks: v1.Acks): PartitionForwarder {
     return new PartitionForwarder(this.#router, this.dispatcher(acks), topic, partition);
   }
@@ -51,7 +53,7 @@ export class BatchForwarder {
     return this.forPartition(topic, partition, acks);
   }
 
-  /** What sends the requests with these acks, for senders of other kinds that are to share them. */
+  /** Returns the dispatcher for these acks, so that other kinds of sender can share its requests. */
   dispatcher(acks: v1.Acks): ProduceDispatcher {
     const dispatcher = this.#dispatchers.get(acks === v1.Acks.UNSPECIFIED ? v1.Acks.ALL : acks);
     if (dispatcher === undefined) throw new BarnabasError('INVALID_REQUIRED_ACKS', `acks ${acks} is not known`);
@@ -77,8 +79,8 @@ export class PartitionForwarder {
   }
 
   /**
-   * Appends batches, after all that were given to this sender before. Rejects with what the leader said,
-   * or with REQUEST_TIMED_OUT after `timeoutMs`. Keeps a view of `batches` until then.
+   * Appends batches after all earlier ones from this forwarder. Rejects with the leader's error, or with
+   * REQUEST_TIMED_OUT after `timeoutMs`. Holds a view of `batches` until then.
    */
   append(batches: Buffer, timeoutMs: number, condition?: WireCondition, traceparent?: string): Promise<AppendResult> {
     return new Promise((resolve, reject) => {
@@ -102,7 +104,7 @@ class ForwardedBatch implements OutboundBatch {
   isSettled = false;
   readonly #onSettled: (outcome: AppendResult | BarnabasError) => void;
 
-  /** Refuses bytes that are not record batches. */
+  /** Throws if the bytes are not record batches. */
   constructor(
     readonly bytes: Buffer,
     readonly deadlineMs: number,
@@ -150,13 +152,13 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
   }
 
   judge(batch: ForwardedBatch, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<ForwardedBatch> {
-    // A gap behind a batch that is still to be sent again is no gap of the client's making.
+    // A sequence gap after a batch that awaits a retry was caused here, not by the client.
     const isGap = error.errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || error.errorName === 'UNKNOWN_PRODUCER_ID';
     const isOwnGap = isGap && !isOldest;
     const maySendAgain = batch.isIdempotent || !batch.isUncertain;
     const isForClient = this.#lastingRefusals.isForClient(error, isOldest, isBehind);
     if (isOwnGap || (error.retriable && maySendAgain && !isForClient)) return { kind: 'retry' };
-    // A leader that has the batch recognises it before it looks at the condition.
+    // A conflict is definite, because a leader detects a duplicate before it checks the condition.
     if (error.errorName === 'APPEND_CONFLICT') return { kind: 'fail', error };
     const isClear = !mayHaveBeenAppended(error);
     return { kind: 'fail', error: batch.isUncertain && isClear ? perhapsAppended(error) : error };

@@ -1,10 +1,10 @@
 /**
- * Appends on a condition, each a batch of its own that waits for no other: a refused one must not hold up those behind
- * it. So each is sent through a session with a producer id and sequences of its own, of which a partition has as many as
- * there are appends on their way at once. A retry is recognised, and a clear refusal leaves the session as it was.
+ * Conditional appends. Each is a separate batch that waits for no other, because a rejected one must not block later
+ * ones. Each therefore uses a session with its own producer id and sequences, and a partition has one session per
+ * concurrent append. Retries are deduplicated, and a definite rejection leaves the session unchanged.
  *
- * Producer ids are drawn at random from those that stand for requests (request-producers.ts of protocol), which
- * partitions forget after REQUEST_MEMORY_MS: sessions are not used again after half of that.
+ * Producer ids are drawn at random from the range reserved for requests (request-producers.ts in protocol). Partitions
+ * expire these after REQUEST_MEMORY_MS, so a session idle for half that time is not reused.
  */
 import {
   BarnabasError,
@@ -23,11 +23,11 @@ import type { ProduceDispatcher } from './produce-dispatcher.js';
 
 export interface ConditionalAppend {
   readonly at: TopicPartition;
-  /** All of them or none is appended, one after the other. */
+  /** Appended atomically and consecutively. */
   readonly records: readonly BatchRecord[];
   readonly condition: WireCondition;
   readonly timeoutMs: number;
-  /** Of the batch: MESSAGE_TOO_LARGE beyond. */
+  /** Maximum batch size. A larger batch fails with MESSAGE_TOO_LARGE. */
   readonly maxBytes: number;
   readonly compression: CompressionType;
 }
@@ -38,20 +38,20 @@ interface Session {
   usedAtMs: number;
 }
 
-/** Ids below 2^53, which a number holds. */
+/** Keeps ids below 2^53, so that they fit in a number. */
 const IDS = 2 ** 26;
 
 export class ConditionalAppends {
-  /** Sessions with nothing on their way, by partition; the one used last is last. */
+  /** Idle sessions by partition, most recently used last. */
   readonly #idle = new Map<string, Session[]>();
 
-  /** `dispatcher` asks for acks ALL. */
+  /** `dispatcher` must use acks ALL. */
   constructor(
     private readonly router: ClusterRouter,
     private readonly dispatcher: ProduceDispatcher,
   ) {}
 
-  /** Rejects with APPEND_CONFLICT where the condition does not hold, and as a PartitionForwarder does. */
+  /** Rejects with APPEND_CONFLICT if the condition fails, and otherwise like a PartitionForwarder. */
   async append(append: ConditionalAppend): Promise<AppendResult> {
     const { at, records, condition, timeoutMs, maxBytes, compression } = append;
     const builder = new BatchBuilder({ compression, maxBytes, maxBatchBytes: maxBytes });
@@ -64,7 +64,7 @@ export class ConditionalAppends {
       return result;
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      // Otherwise the batch may be in the log, and its numbers with it.
+      // After any other error the batch and its sequence numbers may be in the log, so the session is not reused.
       if (error.errorName === 'APPEND_CONFLICT') this.#giveBack(at, session);
       throw error;
     }

@@ -1,17 +1,17 @@
 /**
- * One ProduceStream to one node: requests pipelined under correlation ids, each answered once,
- * whatever happens to the stream. Does not retry and does not know partitions.
+ * One ProduceStream to one node. Requests are pipelined with correlation ids, and each completes exactly once, whatever
+ * happens to the stream. It does not retry and is unaware of partitions.
  *
  * Invariants:
- *   LPS1  each request's callback runs once with `isLast`: with the answer, or its last part, the error of
- *         the request, or the end of the stream; before that with parts of the answer; never inside `send`
- *   LPS2  a request that is not answered in time ends the stream: a late answer must not overtake a retry
+ *   LPS1  each request's callback runs exactly once with `isLast`: with the response or its last part, the request's
+ *         error, or the end of the stream; it may run earlier with partial responses, and never inside `send`
+ *   LPS2  a request timeout ends the stream, because a late response must not overtake a retry
  *
- * A server does not answer requests with acks 0. An empty request follows each of them: the server refuses
- * it in its turn, which shows that it has read what came before.
+ * Servers do not respond to requests with acks 0, so each is followed by an empty request. The server rejects that in
+ * order, which proves that it has read the preceding one.
  *
  * Behind a proxy that limits the total size of a stream, the gRPC stream is renewed before that limit. Requests wait
- * until the old stream has answered everything, because the new one may reach another gateway and overtake it.
+ * until the old stream has responded to everything, because the new one may reach another gateway and overtake it.
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
@@ -20,15 +20,15 @@ import type { Channel, Environment, MessageStream } from '@barnabas/rpc';
 export interface LeaderProduceStreamParts {
   readonly channel: Channel;
   readonly environment: Environment;
-  /** How long one request may stay unanswered. */
+  /** How long to wait for the response to a request. */
   readonly answerTimeoutMs: number;
-  /** More may be sent: the transport has drained, or an answer has come. */
+  /** Called when more can be sent, because the transport has drained or a response has arrived. */
   readonly onReady: () => void;
-  /** The stream is over, for the reason given; all callbacks have run. */
+  /** Called when the stream has closed with this error, after all request callbacks have run. */
   readonly onClosed: (error: BarnabasError) => void;
 }
 
-/** `isLast`: nothing else comes of this request. */
+/** `isLast` is true for the request's final response. */
 export type ProduceAnswer = (answer: v1.ProduceResponse | BarnabasError, isLast: boolean) => void;
 
 interface Waiting {
@@ -36,7 +36,7 @@ interface Waiting {
   readonly onAnswer: ProduceAnswer;
 }
 
-/** A request that every server refuses with INVALID_REQUEST once it has taken those before it. */
+/** A request that every server rejects with INVALID_REQUEST after it has received the earlier ones. */
 const RECEIPT: v1.ProduceRequest = { acks: v1.Acks.LEADER, timeoutMs: 0, entries: [] };
 
 /** An upper bound for an entry without its batch, and for a request without its entries. */
@@ -53,9 +53,9 @@ export class LeaderProduceStream {
   #stream: Stream;
   /** Nothing has been written to `#stream`. */
   #isFresh = true;
-  /** Requests for the next stream; not empty while the present one is ending. */
+  /** Requests for the next stream; non-empty while the current one is ending. */
   #deferred: v1.ProduceStreamRequest[] = [];
-  /** In the order sent, so the first is the oldest. */
+  /** In send order, oldest first. */
   readonly #waiting = new Map<number, Waiting>();
   #nextCorrelationId = 1;
   #isWritable = true;
@@ -84,7 +84,7 @@ export class LeaderProduceStream {
     return stream;
   }
 
-  /** The stream was ended for renewal, and has answered all of its requests. */
+  /** The stream was ended for renewal, and all its requests have received responses. */
   get #isDrained(): boolean {
     const [[next], [oldest = Infinity]] = [this.#deferred, this.#waiting.keys()];
     return !this.#isClosed && next !== undefined && oldest >= next.correlationId;
@@ -98,24 +98,24 @@ export class LeaderProduceStream {
     this.#parts.onReady();
   }
 
-  /** Bytes of batches that one request may have on its way through a proxy. */
+  /** Maximum batch bytes per request when a proxy limits the stream. */
   get maxRequestBytes(): number {
     return Number.isFinite(this.#stream.remainingBytes) ? LIMITED_REQUEST_BYTES : Infinity;
   }
 
-  /** Requests sent and not answered. */
+  /** The number of requests awaiting a response. */
   get inFlight(): number {
     return this.#waiting.size;
   }
 
-  /** Those of them that were sent after that time. */
+  /** The number of in-flight requests sent after `sinceMs`. */
   inFlightSince(sinceMs: number): number {
     let count = 0;
     for (const { sentMs } of this.#waiting.values()) if (sentMs > sinceMs) count++;
     return count;
   }
 
-  /** False while the transport has enough to send. */
+  /** False while the transport's buffer is full. */
   get isWritable(): boolean {
     return this.#isWritable && !this.#isClosed && this.#deferred.length === 0;
   }
@@ -124,7 +124,7 @@ export class LeaderProduceStream {
     return this.#isClosed;
   }
 
-  /** Sends a request. With acks 0 its answer says that the node has received it, and no offsets. */
+  /** Sends a request. With acks 0, the response only confirms receipt and has no offsets. */
   send(request: v1.ProduceRequest, onAnswer: ProduceAnswer): void {
     if (request.acks !== v1.Acks.NONE) {
       this.#ask(request, onAnswer);
@@ -141,12 +141,12 @@ export class LeaderProduceStream {
     if (this.#timer === undefined) this.#armTimer(this.#parts.answerTimeoutMs);
   }
 
-  /** Ends in good order. */
+  /** Ends the stream gracefully. */
   end(): void {
     this.#stream.end();
   }
 
-  /** Breaks off; what is not answered fails with NETWORK_EXCEPTION. */
+  /** Cancels the stream. Pending requests fail with NETWORK_EXCEPTION. */
   cancel(): void {
     this.#stream.cancel();
     this.#onClose(ended(this.#parts.channel.address));
@@ -189,7 +189,7 @@ export class LeaderProduceStream {
     this.#parts.onClosed(error);
   }
 
-  /** One timer for the oldest request; most often that one has been answered when it fires. */
+  /** A single timer covers the oldest request, which has usually completed by the time it fires. */
   #armTimer(delayMs: number): void {
     this.#timer = this.#parts.environment.timers.after(delayMs, () => {
       this.#timer = undefined;

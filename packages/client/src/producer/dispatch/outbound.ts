@@ -1,58 +1,61 @@
-/** What travels to leaders: a batch, where it came from, and what became of it. */
+/** Types for the batches that are sent to leaders, and for their outcomes. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName, v1 } from '@barnabas/protocol';
 
 /** Where a batch was appended. */
 export interface AppendResult {
-  /** Offset of its first record; -1 with acks 0, or where the leader no longer remembers. */
+  /** The offset of the first record; -1 with acks 0, or if the leader no longer remembers it. */
   readonly baseOffset: number;
-  /** The broker's time where the topic has LogAppendTime, else -1. */
+  /** The broker's time if the topic uses LogAppendTime, otherwise -1. */
   readonly logAppendTimeMs: number;
-  /** First offset that the partition still has; -1 if unknown. */
+  /** The partition's log start offset; -1 if unknown. */
   readonly logStartOffset: number;
 }
 
-/** The condition of an append, as the wire has it. */
+/** An append condition in wire form. */
 export type WireCondition = Pick<v1.ConditionalAppend, 'expectedEndOffset' | 'keys'>;
 
-/** What a sender needs to know of a batch before it takes it. */
+/** The properties of a batch that a sender needs before taking it. */
 export interface BatchSize {
-  /** The bytes to send, or an upper bound of them. */
+  /** The number of bytes to send, or an upper bound. */
   readonly sizeInBytes: number;
-  /** Carries producer id and sequence, so that a leader recognises it when it comes again. */
+  /** Whether it carries a producer id and sequence, which let a leader detect a retry. */
   readonly isIdempotent: boolean;
 }
 
 /** One or more record batches of one partition that are appended together. */
 export interface OutboundBatch extends BatchSize {
-  /** Records in it: offsets that it takes. */
+  /** The number of records, and so of offsets that it occupies. */
   readonly recordCount: number;
-  /** Final from the moment the sender got it, but for its producer state between two attempts. */
+  /** Immutable once the sender has it, except that the producer state may change between attempts. */
   readonly bytes: Buffer;
-  /** Appended only if this holds; such a batch is an entry of its own. */
+  /** The batch is appended only if this holds. A conditional batch is sent as a separate entry. */
   readonly condition?: WireCondition | undefined;
-  /** Trace context of the sender, where the send is traced. */
+  /** The caller's trace context, if the send is traced. */
   readonly traceparent?: string | undefined;
   /** Monotonic time at which the batch fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
-  /** Times it has been sent. Kept by the sender. */
+  /** The number of send attempts. Maintained by the sender. */
   attempts: number;
-  /** Position in its partition's order, unique among what is open; parts of a batch stand at fractions. Kept by the sender. */
+  /**
+   * The position in the partition's order, unique among open batches; fractional for the parts of a split batch.
+   * Maintained by the sender.
+   */
   ordinal: number;
-  /** An attempt ended without a clear answer: it may be in the log. Kept by the sender. */
+  /** An attempt had an unknown outcome, so the batch may be in the log. Maintained by the sender. */
   isUncertain: boolean;
-  /** The sender has its result. */
+  /** Whether the result has been delivered. */
   readonly isSettled: boolean;
-  /** Gives the sender its result; only the first call counts. */
+  /** Delivers the result. Only the first call has an effect. */
   settle(outcome: AppendResult | BarnabasError): void;
 }
 
-/** Whether a batch that met this error may be in the log all the same. */
+/** Whether a batch may be in the log despite this error. */
 export function mayHaveBeenAppended(error: BarnabasError): boolean {
   return error.action === 'retry-if-idempotent' || error.action === 'report';
 }
 
-/** For a client that would take a clear refusal for a proof that its batch is nowhere. */
+/** Wraps an error for a client that would treat a definite rejection as proof that its batch is in no log. */
 export function perhapsAppended(error: BarnabasError): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
@@ -66,20 +69,24 @@ export function isFailure(outcome: AppendResult | BarnabasError): outcome is Bar
   return outcome instanceof BarnabasError;
 }
 
-/** Refusals that last until somebody does something: after so many in a row a client that waits is to hear of them. */
+/**
+ * Errors that persist until someone intervenes, and the number of consecutive ones after which a waiting client is
+ * told.
+ */
 const PATIENCE: ReadonlyMap<ErrorName, number> = new Map([
-  // Another leader is elected meanwhile, if there can be one.
+  // This leaves time to elect another leader, if one is available.
   ['KAFKA_STORAGE_ERROR', 5],
   ['NOT_ENOUGH_REPLICAS', 3],
 ]);
 
-/** Counts how often in a row the leader of a partition could not take records. */
+/** Counts the consecutive times that a partition's leader could not accept records. */
 export class LastingRefusals {
   #count = 0;
 
   /**
-   * Whether the client is to be told now, instead of a further attempt. `isOldest`: of all that are open; the others were
-   * refused with it, or will be. `isBehind`: the leader holds one before it, for want of replicas too.
+   * Whether to report the error to the client instead of retrying. `isOldest` marks the oldest open batch; the others
+   * were or will be rejected with it. `isBehind` means that the leader is holding an earlier batch, also for lack of
+   * replicas.
    */
   isForClient({ errorName }: BarnabasError, isOldest: boolean, isBehind: boolean): boolean {
     const patience = PATIENCE.get(errorName);

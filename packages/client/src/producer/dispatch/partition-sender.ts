@@ -1,15 +1,14 @@
 /**
- * The batches of one partition on their way, in the order in which they must be appended.
+ * Sends one partition's batches in the order in which they must be appended.
  *
  * Invariants:
- *   PL1  batches reach the log in the order in which the feed gave them: after a failure nothing more
- *        is sent until all that was on its way has come back; then they are sent again in order
- *   PL2  batches without producer id and sequence are on their way in one entry of one request only,
- *        which is appended whole or not at all: nothing else would stop a later one from being appended
- *        when an earlier one fails
- *   PL3  from the oldest batch that has not come back to the newest sent there are at most `maxBatches`:
- *        a leader remembers only so many, and recognises no older one when it comes again
- *   PL4  every batch taken from the feed is settled once
+ *   PL1  batches reach the log in the feed's order: after a failure, nothing is sent until all in-flight batches have
+ *        completed, and they are then retried in order
+ *   PL2  batches without a producer id and sequence are in flight in only one entry of one request, which is appended
+ *        atomically; otherwise a later batch could be appended after an earlier one failed
+ *   PL3  at most `maxBatches` span from the oldest open batch to the newest one sent, because a leader remembers only
+ *        that many and would not detect a retry of an older one
+ *   PL4  every batch taken from the feed is settled exactly once
  */
 import { assert } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -20,46 +19,46 @@ import type { AppendResult, BatchSize, OutboundBatch } from './outbound.js';
 
 const OF_A_GAP: ReadonlySet<ErrorName> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
 
-/** What to do about a batch that a leader refused. */
+/** How to handle a batch that a leader rejected. */
 export type Verdict<B> =
   | { readonly kind: 'retry' }
-  /** It failed for good. */
+  /** The batch failed permanently. */
   | { readonly kind: 'fail'; readonly error: BarnabasError }
-  /** It is in the log after all. */
+  /** The batch is in the log despite the error. */
   | { readonly kind: 'accept'; readonly result: AppendResult }
-  /** Send these in its place. */
+  /** Send these batches instead. */
   | { readonly kind: 'replace'; readonly batches: readonly B[] };
 
-/** Where a sender gets its batches and its judgement from. */
+/** Supplies a sender's batches and decides how to handle their errors. */
 export interface BatchFeed<B extends OutboundBatch> {
-  /** Nothing may be sent now, not even again: the feed's owner calls ProduceDispatcher.ready when that is over. */
+  /** While true, nothing is sent, not even retries. The feed's owner calls ProduceDispatcher.ready when it clears. */
   readonly isBlocked: boolean;
-  /** The batch that `next` would give now. */
+  /** The batch that `next` would return now. */
   peek(): BatchSize | undefined;
-  /** Hands over the next batch for good. */
+  /** Removes and returns the next batch. */
   next(): B;
   /**
-   * `isOldest`: every batch before it has been settled, so that the refusal speaks of it alone. `isBehind`: one of them is
-   * still on its way, and nothing is sent again before it comes back.
+   * `isOldest` means that all earlier batches are settled, so the error concerns this batch alone. `isBehind` means
+   * that an earlier batch is still in flight, and nothing is retried until it completes.
    */
   judge(batch: B, error: BarnabasError, isOldest: boolean, isBehind?: boolean): Verdict<B>;
-  /** A batch that had been sent has failed, and the leader has not said that it has the ones after it. */
+  /** Called when a sent batch has failed and the leader has not confirmed the later ones. */
   failed(batch: B): void;
   accepted(batch: B): void;
-  /** Nothing is on its way; `resend` are next. The time to give them new producer state. */
+  /** Called when nothing is in flight. The `resend` batches go next, and may be given new producer state now. */
   drained(resend: readonly B[]): void;
-  /** Settles what has not been handed over and is past its deadline. Returns the next deadline. */
+  /** Fails the expired batches that are still in the feed. Returns the next deadline. */
   expire(nowMs: number): number;
 }
 
-/** A request being put together for one node. */
+/** A request being assembled for one node. */
 export interface RequestRoom {
-  /** Whether a batch of that size fits; the first always does. */
+  /** Whether a batch of this size fits. The first one always does. */
   fits(sizeInBytes: number): boolean;
   add(sender: PartitionSender, batch: OutboundBatch): void;
 }
 
-/** Bytes that were damaged on their way arrive whole with the next attempt; after so many they were damaged before. */
+/** A retry fixes corruption in transit. After this many attempts, the batch is assumed to be corrupt at its source. */
 const MAX_DAMAGES = 3;
 
 export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
@@ -70,23 +69,25 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   readonly #inFlight: B[] = [];
   readonly #resend: B[] = [];
   /**
-   * What has been sent from the oldest batch that is open on, in order. Answers may come in another
-   * order, from two leaders even; counting only what is on its way would let a batch stay open while
-   * any number of later ones pass it, and its retry would not be recognised.
+   * The sent batches, in order, starting at the oldest open one. Responses may arrive out of order, even from two
+   * leaders. Counting only in-flight batches would let any number of later batches pass an open one, whose retry would
+   * then not be detected as a duplicate.
    */
   readonly #window: B[] = [];
-  /** How often each batch was refused because its bytes were damaged. */
+  /** How often each batch was rejected as corrupt. */
   readonly #damages = new WeakMap<B, number>();
   #plainInFlight = 0;
   #isMuted = false;
   #notBeforeMs = 0;
   #failures = 0;
   #nextOrdinal = 0;
-  /** Batches up to this one go alone, because an entry that had one of them was refused for good. */
+  /**
+   * Batches up to this ordinal are sent individually, because an entry containing one of them was rejected permanently.
+   */
   #aloneUpTo = -1;
-  /** The leader that gave the last failure. With another one there is no reason to wait. */
+  /** The leader that returned the last error. The backoff does not apply to a different leader. */
   #failedLeader = '';
-  /** Why the last batch that was sent again had to be: what a time-out is really about. */
+  /** The error behind the last retry, which is the real cause of a later timeout. */
   private lastRefusal: BarnabasError | undefined;
 
   constructor(topic: string, partition: number, feed: BatchFeed<B>, maxBatches: number) {
@@ -96,12 +97,12 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     this.#maxBatches = maxBatches;
   }
 
-  /** A batch before it is still on its way. */
+  /** Whether an earlier batch is still in flight. */
   private isBehind({ ordinal }: OutboundBatch): boolean {
     return this.#inFlight.some((other) => other.ordinal < ordinal);
   }
 
-  /** Neither on its way nor waiting to be sent. */
+  /** No batch is in flight or ready to be sent. */
   get isIdle(): boolean {
     return this.#inFlight.length === 0 && this.#resend.length === 0 && this.#feed.peek() === undefined;
   }
@@ -110,27 +111,27 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return this.#inFlight.length;
   }
 
-  /** Nothing new is sent before the oldest batch that is open has come back (PL3). */
+  /** No new batch is sent until the oldest open one has completed (PL3). */
   get isFull(): boolean {
     return this.#window.length >= this.#maxBatches;
   }
 
-  /** What is to be sent again, in order. */
+  /** The batches to retry, in order. */
   get resend(): readonly B[] {
     return this.#resend;
   }
 
-  /** Failures in a row. */
+  /** Consecutive failures. */
   get failures(): number {
     return this.#failures;
   }
 
-  /** When the pause after a failure ends; in the past if there is none. */
+  /** When the backoff ends; in the past if there is none. */
   get notBeforeMs(): number {
     return this.#notBeforeMs;
   }
 
-  /** Whether there is something to send now, or after the pause. */
+  /** Whether there is something to send, now or after the backoff. */
   get hasWork(): boolean {
     if (this.#isMuted || this.#feed.isBlocked) return false;
     const next = this.#peek();
@@ -141,7 +142,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return nowMs < this.#notBeforeMs && leader === this.#failedLeader;
   }
 
-  /** Moves what may be sent now into a request. */
+  /** Moves the batches that can be sent now into a request. */
   fill(room: RequestRoom): void {
     if (!this.hasWork) return;
     for (let next = this.#peek(); next !== undefined && room.fits(next.sizeInBytes); next = this.#peek()) {
@@ -152,8 +153,8 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   }
 
   /**
-   * Batches that were refused together are sent again apart, those without sequences each alone: so it shows which of
-   * them is at fault.
+   * Retries jointly rejected batches separately, to find the faulty one. Batches without sequences are sent one at a
+   * time.
    */
   unpack(batches: readonly OutboundBatch[]): void {
     for (const batch of batches) {
@@ -161,12 +162,12 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
       this.#leaveFlight(batch as B, this.#inFlight.indexOf(batch as B));
       this.#putBack(batch as B);
     }
-    // Those behind them will be refused for the gap.
+    // Later batches will be rejected because of the sequence gap.
     this.#isMuted = this.#inFlight.length > 0;
     this.#cameBack();
   }
 
-  /** A batch of this sender has come back. `leader` names who answered. */
+  /** Reports the outcome of one of this sender's batches. `leader` identifies the responder. */
   settle(batch: OutboundBatch, outcome: AppendResult | BarnabasError, leader: string, pauseUntilMs: number): void {
     const index = this.#inFlight.indexOf(batch as B);
     assert(index !== -1, 'only a batch on its way comes back', { topic: this.topic, partition: this.partition });
@@ -176,10 +177,10 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     this.#cameBack();
   }
 
-  /** Settles what is past its deadline. Returns the next deadline. */
+  /** Fails the batches that are past their deadline. Returns the next deadline. */
   expire(nowMs: number): number {
     let next = this.#feed.expire(nowMs);
-    // What is on its way stays until it comes back: only then is it clear what the leader has.
+    // An in-flight batch stays tracked until it completes, because only then is the leader's state known.
     for (const batch of this.#inFlight) {
       if (batch.deadlineMs <= nowMs) batch.settle(this.#timedOut(batch));
       else next = Math.min(next, batch.deadlineMs);
@@ -198,13 +199,13 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     return next;
   }
 
-  /** Settles everything that was taken from the feed. Answers that still come are ignored. */
+  /** Fails every batch taken from the feed. Late responses are ignored. */
   abort(error: BarnabasError): void {
     for (const batch of this.#inFlight) batch.settle(error);
     for (const batch of this.#resend.splice(0)) batch.settle(error);
   }
 
-  /** What would be sent next. */
+  /** The batch that would be sent next. */
   #peek(): BatchSize | undefined {
     if (this.#resend.length > 0) return this.#resend[0];
     return this.#window.length < this.#maxBatches ? this.#feed.peek() : undefined;
@@ -262,12 +263,12 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     if (verdict.kind === 'fail' || isGivenUp) {
       batch.settle(verdict.kind === 'fail' ? verdict.error : error);
       this.#feed.failed(batch);
-      // Those after it on their way will be refused for the gap; nothing new before they are back.
+      // Later in-flight batches will be rejected because of the gap. Send nothing new until they complete.
       this.#isMuted = this.#inFlight.length > 0;
       return;
     }
     this.#isMuted = true;
-    // A batch that was refused for the gap before it goes with the one before, which has a pause if it needs one.
+    // A batch rejected because of a gap is retried with its predecessor, whose backoff applies.
     if (isOldest || !OF_A_GAP.has(error.errorName)) {
       this.#failures++;
       this.lastRefusal = error;
@@ -278,7 +279,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     else this.#replace(batch, verdict.batches);
   }
 
-  /** Counts the refusals for damaged bytes. */
+  /** Counts rejections for corruption, and returns true at the limit. */
   #isDamagedForGood(batch: B, error: BarnabasError): boolean {
     if (error.action !== 'retry-briefly') return false;
     const damages = (this.#damages.get(batch) ?? 0) + 1;
@@ -297,8 +298,8 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   }
 
   /**
-   * Each part gets a place of its own between its predecessor and whatever is open behind the whole: one
-   * of two that shared a place would come to stand behind the other when it is sent again.
+   * Gives each part its own ordinal between the original batch and the next open one. Parts that shared an ordinal
+   * could be reordered by a retry.
    */
   #replace(batch: B, parts: readonly B[]): void {
     const behind = [...this.#inFlight, ...this.#resend].map(({ ordinal }) => ordinal);
@@ -330,12 +331,12 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   }
 }
 
-// Programs may have senders of their own, which lack what came later: so that is no part of the class's face.
+// These are functions, not public members, because applications may have their own senders that lack newer members.
 
-/** Why the last batch that was sent again had to be; undefined since a leader has taken one. */
+/** Returns the error behind the last retry; undefined if a leader has accepted a batch since. */
 export const lastRefusalOf = <B extends OutboundBatch>(sender: PartitionSender<B>): BarnabasError | undefined =>
   sender['lastRefusal'];
 
-/** Whether a batch before it is still on its way. */
+/** Whether an earlier batch is still in flight. */
 export const isBehindOthers = <B extends OutboundBatch>(sender: PartitionSender<B>, batch: B): boolean =>
   sender['isBehind'](batch);

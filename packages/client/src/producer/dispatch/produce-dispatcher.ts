@@ -1,13 +1,13 @@
 /**
- * Sends the batches of many senders to the leaders of their partitions: packs what is ready for one
- * node into one request, keeps at most `maxInFlight` requests on their way to each, brings answers
- * back to their senders, and lets senders wait out their pauses.
+ * Dispatches the batches of many senders to their partitions' leaders. It packs the ready batches for a node into one
+ * request, keeps at most `maxInFlight` requests in flight per node, routes responses back to the senders, and honors
+ * their backoffs.
  *
- * What a failure means for a batch is the sender's and its feed's business. Runs in passes: whatever
- * happens asks for a pass, and one pass at the end of the turn serves all that asked.
+ * The sender and its feed decide how to handle a failed batch. Work is done in passes: every event requests a pass, and
+ * a single pass at the end of the event loop turn serves all those requests.
  *
- * A leader that has been succeeded and does not answer (it is cut off, or its process stands still) is
- * not waited for: what it was sent is sent to its successor, which recognises what it has already.
+ * It does not wait for a replaced leader that is unresponsive (isolated or stalled). That leader's batches are resent
+ * to the new one, which detects duplicates.
  */
 import { atEndOfTurn } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
@@ -26,49 +26,52 @@ import type { PartitionSender, RequestRoom } from './partition-sender.js';
 
 export interface ProduceDispatcherOptions {
   readonly acks: v1.Acks;
-  /** Requests on their way to one node at once. */
+  /** Maximum number of in-flight requests per node. */
   readonly maxInFlight: number;
   /**
-   * A request that has waited for so long is not counted among those on their way: a partition whose replicas do
-   * not follow must not hold up others of its leader. Without it all are counted.
+   * A request pending for this long no longer counts toward `maxInFlight`, so that a partition with lagging replicas
+   * does not block the leader's other partitions. If unset, all requests count.
    */
   readonly slowAfterMs?: number;
   /** Waits for the other I/O events of a turn, so that concurrent calls share batches and requests. */
   readonly gathersTurn?: boolean;
-  /** Bytes of batches in one request; a larger batch goes alone. */
+  /** Maximum batch bytes per request. A larger batch is sent alone. */
   readonly maxRequestSize: number;
   readonly requestTimeoutMs: number;
-  /** Of the transactions that the batches belong to. */
+  /** The transactional id of the batches, if any. */
   readonly transactionalId?: string | undefined;
   /** See registers_partitions of ProduceRequest. */
   readonly registersPartitions?: () => boolean;
 }
 
 /**
- * Partitions in one request. When a broker is lost a thousand have something to send at once: the leader
- * works on a small request, and answers it, while it receives the next.
+ * Maximum number of partitions per request. After a broker failure, a thousand may have data at once. Small requests
+ * let the leader process and respond to one while it receives the next.
  */
 const MAX_PARTS = 128;
 
-/** A leader that has been succeeded refuses what it holds within a round trip; one that does not is given up after this. */
+/**
+ * A replaced leader normally rejects its pending requests within a round trip. Otherwise they are abandoned after this
+ * long.
+ */
 const SUCCEEDED_LEADER_GRACE_MS = 100;
 
-/** What a leader gets longer than it was told, so that its own REQUEST_TIMED_OUT arrives. */
+/** Extra time beyond the request's timeout, so that the leader's own REQUEST_TIMED_OUT can arrive. */
 const ANSWER_GRACE_MS = 1_000;
 
-/** A disk that stays full is told of again after this long. */
+/** Interval between warnings about a full disk. */
 const TELL_AGAIN_MS = 30_000;
 
 export class ProduceDispatcher {
   #toldOfDiskMs = Number.NEGATIVE_INFINITY;
   readonly #router: ClusterRouter;
   readonly #options: ProduceDispatcherOptions;
-  /** Senders with something to send or on its way, the one served longest ago first. */
+  /** Senders with queued or in-flight batches, least recently served first. */
   readonly #senders = new Set<PartitionSender>();
   readonly #streams = new Map<string, LeaderProduceStream>();
-  /** Of nodes that take less than max.request.size at once. */
+  /** Request size limits of nodes that accept less than max.request.size. */
   readonly #requestBytes = new Map<string, number>();
-  /** Requests on their way. */
+  /** Requests in flight. */
   readonly #unanswered = new Set<Draft>();
   readonly #stopListening: () => void;
   #isPassDue = false;
@@ -88,7 +91,7 @@ export class ProduceDispatcher {
     });
   }
 
-  /** The sender has something to send, which is to be settled by `deadlineMs`. */
+  /** Signals that the sender has something to send, which must be settled by `deadlineMs`. */
   ready(sender: PartitionSender, deadlineMs: number): void {
     if (this.#isClosed) return;
     this.#senders.add(sender);
@@ -96,7 +99,7 @@ export class ProduceDispatcher {
     this.#requestPass();
   }
 
-  /** Breaks everything off and settles what is under way with `error`. */
+  /** Closes all streams, and fails the pending batches with `error`. */
   close(error: BarnabasError): void {
     this.#isClosed = true;
     this.#stopListening();
@@ -137,19 +140,19 @@ export class ProduceDispatcher {
       this.#senders.add(sender);
     }
     for (const draft of drafts.values()) this.#send(draft);
-    // A sender, or all of them, may have more than one request's worth, and the node room for another request.
+    // The senders may have more than one request's worth of data, and the node may have capacity for another request.
     const isLeftOver = served.some((sender) => sender.hasWork) || [...drafts.values()].some(({ isFull }) => isFull);
     if (isLeftOver) this.#requestPass();
   }
 
-  /** Puts what the sender may send into the request for its leader. Returns whether it did. */
+  /** Adds the sender's ready batches to the request for its leader. Returns whether it added any. */
   #serve(sender: PartitionSender, drafts: Map<string, Draft>): boolean {
     const endpoint = this.#router.leader(sender.topic, sender.partition);
     const nowMs = this.#now();
     if (endpoint === undefined) {
       const { retryBackoffMaxMs } = this.#router.options;
       const refusal = this.#router.view.refusal?.(sender.topic);
-      // Asked again all the time while there is no leader: an older answer may be out of date.
+      // Metadata is refreshed continually while there is no leader, so an older error may be stale.
       if (refusal !== undefined && refusal.atMs >= nowMs - retryBackoffMaxMs) giveUp(sender, refusal.error);
       else {
         this.#tellOfWaiting(sender, undefined);
@@ -214,13 +217,15 @@ export class ProduceDispatcher {
         const part = draft.parts[result.entry];
         if (part !== undefined) this.#settle(part, outcomeOf(result));
       }
-      // What even the last part says nothing about.
+      // Fail the entries that no part of the response covered.
       if (isLast) for (const part of draft.parts) if (!part.isSettled) this.#settle(part, outcomeOf(undefined));
     }
     this.#requestPass();
   }
 
-  /** The node's socket.request.max.bytes is below what was sent at once, of which each batch may be small enough. */
+  /**
+   * The request exceeded the node's socket.request.max.bytes, but each batch may fit. Retries with smaller requests.
+   */
   #sendLess({ endpoint, parts, bytes }: Draft): void {
     this.#requestBytes.set(endpoint.address, Math.ceil(bytes / 2));
     for (const part of parts) {
@@ -230,7 +235,7 @@ export class ProduceDispatcher {
     }
   }
 
-  /** What has been given up meanwhile is on its way elsewhere: an answer that still comes says nothing about that. */
+  /** Ignores a late response for an abandoned entry, whose batches are already in flight elsewhere. */
   #settle(part: Part, outcome: AppendResult | BarnabasError): void {
     if (part.isSettled) return;
     part.isSettled = true;
@@ -277,7 +282,7 @@ export class ProduceDispatcher {
     }));
   }
 
-  /** Batches are sent again for as long as they live: meanwhile a person can do something about it. */
+  /** Batches are retried until they expire, so a warning gives an operator time to act. */
   #tellOfDisk(error: BarnabasError): void {
     if (this.#now() < this.#toldOfDiskMs + TELL_AGAIN_MS) return;
     this.#toldOfDiskMs = this.#now();
@@ -298,9 +303,9 @@ export class ProduceDispatcher {
   }
 
   /**
-   * Whether another leader has taken over from the one that the entry waits for. Only batches with a
-   * sequence are sent to it unasked: the old leader may have appended them, and they may be in the new
-   * one's log. A node that passes requests on follows leaders itself.
+   * Whether the leader that the entry waits for has been replaced. Only batches with a sequence are resent without a
+   * response: the old leader may have appended them, so they may be in the new leader's log. A forwarding node follows
+   * leader changes itself.
    */
   #isSucceeded({ sender, leader, batches, isSettled }: Part): boolean {
     if (isSettled || !leader.isDirect || !batches.every(({ isIdempotent }) => isIdempotent)) return false;
@@ -333,7 +338,7 @@ export class ProduceDispatcher {
     this.#requestPass();
   }
 
-  /** A pass no later than then. */
+  /** Schedules a pass no later than `atMs`. */
   #wakeAt(atMs: number): void {
     if (atMs >= this.#wakeAtMs) return;
     this.#wakeTimer?.cancel();
@@ -344,7 +349,7 @@ export class ProduceDispatcher {
     });
   }
 
-  /** Deadlines are far away and rarely met: one look at all senders when the nearest falls due. */
+  /** Deadlines are distant and rarely reached, so one timer checks all senders when the nearest is due. */
   #armExpiry(atMs: number): void {
     this.#expiryTimer?.cancel();
     this.#expiryAtMs = atMs;
@@ -367,7 +372,7 @@ function waitName({ topic, partition }: PartitionSender): string {
   return `records ${partitionName(topic, partition)}`;
 }
 
-/** Fails what the sender would send now, as if its leader had refused it. */
+/** Fails the sender's ready batches as if the leader had rejected them. */
 function giveUp(sender: PartitionSender, error: BarnabasError): void {
   const batches: OutboundBatch[] = [];
   sender.fill({ fits: () => true, add: (_sender, batch) => batches.push(batch) });
@@ -377,19 +382,19 @@ function giveUp(sender: PartitionSender, error: BarnabasError): void {
 /** An entry of a request. */
 interface Part {
   readonly sender: PartitionSender;
-  /** One, or several that have no producer id. */
+  /** One batch, or several without a producer id. */
   readonly batches: OutboundBatch[];
   readonly leader: LeaderEndpoint;
-  /** Its batches have come back to their sender. */
+  /** The batches have been returned to their sender. */
   isSettled: boolean;
 }
 
-/** A request for one node while it is put together. */
+/** A request being assembled for one node. */
 class Draft implements RequestRoom {
   readonly parts: Part[] = [];
   /** The endpoint of the sender being served. */
   leader: LeaderEndpoint;
-  /** A sender has found no room for its next batch. */
+  /** A sender's next batch did not fit. */
   isFull = false;
   batches = 0;
   #bytes = 0;
@@ -423,7 +428,7 @@ class Draft implements RequestRoom {
   }
 }
 
-/** One entry may hold several of these. */
+/** Whether the batch may share an entry with others. */
 function isPlain({ isIdempotent, condition }: OutboundBatch): boolean {
   return !isIdempotent && condition === undefined;
 }
@@ -438,9 +443,9 @@ function succeeded({ sender, leader }: Part): BarnabasError {
 }
 
 /**
- * The epoch keeps a leader of the past from judging what it cannot know. A batch may go to broker A in
- * epoch 1 and be lost from sight there; B, which led before A and has not heard of it, would call its
- * sequence out of order, and be believed.
+ * The leader epoch keeps a stale leader from validating sequences that it cannot know. For example, a batch goes to
+ * broker A in epoch 1 and gets no response. B, which led before A and has not learned of the change, would report its
+ * sequence as out of order, and the producer would believe it.
  */
 function toEntry({ sender, batches, leader }: Part): v1.ProduceEntry {
   const [only] = batches;
