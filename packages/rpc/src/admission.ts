@@ -1,10 +1,10 @@
 /**
- * Finds out who calls over one listener: by the client's certificate, by the credentials in a call's `authorization`
- * header, or not at all. Connections are looked at once; credentials are remembered by their authenticator.
+ * Authenticates the callers of one listener: by client certificate, by the credentials in a call's `authorization`
+ * header, or not at all. Each connection is examined once, and authenticators cache credentials.
  *
  * Invariants:
- *   AD1  no handler runs before its caller is settled
- *   AD2  a stream ends within REVIEW_MS of the end of the credentials that opened it
+ *   AD1  no handler runs before its caller is determined
+ *   AD2  a stream ends within REVIEW_MS after the credentials that opened it become invalid
  */
 import type { Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -12,59 +12,62 @@ import { ANONYMOUS_PRINCIPAL, ConnectionCallers } from './caller.js';
 import type { Forwarding } from './caller.js';
 import type { StreamEnd } from './stream-end.js';
 
-/** Who has proved to be whom. */
+/** An authenticated identity. */
 export interface Identity {
   /** `User:name`. */
   readonly principal: string;
-  /** By a delegation token that the principal has given away. */
+  /** Whether the caller authenticated with one of the principal's delegation tokens. */
   readonly isByToken?: boolean;
-  /** Epoch milliseconds, where the proof says itself when it ends. */
+  /** The expiry time in epoch milliseconds, if the credentials specify one. */
   readonly endsAtMs?: number;
-  /** Whether the proof still holds: false once it has expired or the user is gone. */
+  /** Returns false once the credentials have expired or the user has been deleted. */
   isValid(): boolean;
 }
 
-/** Checks credentials that came in a call's headers. */
+/** Verifies the credentials in a call's headers. */
 export interface Authenticator {
-  /** `authorization`: the header's value. Throws SASL_AUTHENTICATION_FAILED. Answers at once for what it remembers. */
+  /**
+   * Verifies the `authorization` header's value. Throws SASL_AUTHENTICATION_FAILED. Cached results return
+   * synchronously.
+   */
   authenticate(authorization: string | undefined): Identity | Promise<Identity>;
 }
 
-/** How callers of a listener are known. */
+/** How a listener identifies its callers. */
 export interface ListenerIdentity {
-  /** Kafka's name of the listener: `CLIENT`. */
+  /** The listener name, as in Kafka: `CLIENT`, for example. */
   readonly name: string;
   /** For SASL_PLAINTEXT and SASL_SSL. */
   readonly authenticator?: Authenticator | undefined;
   /**
-   * The principal of a client's certificate by its subject (RFC 2253). Absent: certificates say nothing. Beside an
-   * authenticator it is for calls without credentials, and for certificates that are trusted.
+   * Maps a client certificate's subject (RFC 2253) to a principal. If absent, certificates are ignored. If there is
+   * also an authenticator, this applies only to calls with a trusted certificate and no credentials.
    */
   readonly principalOf?: ((subject: string) => string) | undefined;
-  /** Whether an authenticated principal may make calls for others. Default: none may. */
+  /** Whether an authenticated principal may call on behalf of others. By default none may. */
   readonly mayForward?: ((principal: string) => boolean) | undefined;
-  /** Who may call at all. Default: everyone who is known. */
+  /** Whether a principal may use the listener at all. By default every identified caller may. */
   readonly admits?: ((principal: string) => boolean) | undefined;
-  /** Only clients call by this listener: without authentication, no caller is taken for a node. */
+  /** The listener is only for clients. Without authentication, no caller is treated as a node. */
   readonly isForClients?: boolean | undefined;
 }
 
-/** What the transport knows of the other end of a connection. */
+/** The transport's information about the remote end of a connection. */
 export interface PeerFacts {
   /** Without a port. */
   readonly address: string;
-  /** Of the client's certificate; undefined if it has none. */
+  /** The client's certificate, if it presented one. */
   readonly certificate?: { readonly subject: string; readonly isTrusted: boolean } | undefined;
 }
 
-/** Streams are looked through this often for credentials that have ended. */
+/** Interval at which streams are checked for invalid credentials. */
 export const REVIEW_MS = 5_000;
 
-/** The admission of one call: `admit` settles its caller before `callers` is read. */
+/** The admission of one call. `admit` must determine the caller before `callers` is read. */
 export interface CallAdmission {
   admit(authorization: () => string | undefined): Promise<void> | undefined;
   callers(): ConnectionCallers;
-  /** The call is a stream and has been admitted. */
+  /** Called when a streaming call has been admitted. */
   opened(stream: StreamEnd<unknown, unknown>): void;
 }
 
@@ -79,7 +82,7 @@ export class ListenerAdmission {
     private readonly timers: Timers,
   ) {}
 
-  /** `connection` is undefined once it is closed. */
+  /** `connection` is undefined if it has already closed. */
   call(connection: object | undefined, facts: () => PeerFacts): CallAdmission {
     const { authenticator } = this.listener;
     const peer = this.#connection(connection, facts);
@@ -105,7 +108,7 @@ export class ListenerAdmission {
         const answer = authenticator.authenticate(credentials);
         return answer instanceof Promise ? answer.then(settle) : settle(answer);
       },
-      // Health checks are answered without credentials.
+      // Health checks are served without credentials.
       callers: () => peer.callersOf(identity?.principal ?? ANONYMOUS_PRINCIPAL, identity?.isByToken),
       opened: (stream) => {
         if (identity === undefined) return;
@@ -123,7 +126,7 @@ export class ListenerAdmission {
     return fresh;
   }
 
-  /** Runs while there are streams. */
+  /** Repeats as long as there are open streams. */
   #review(): void {
     if (this.#isReviewing || this.#streams.size === 0) return;
     this.#isReviewing = true;
@@ -141,7 +144,9 @@ export class ListenerAdmission {
   }
 }
 
-/** Who has a connection by itself, without credentials in calls. Throws for a certificate that says nothing good. */
+/**
+ * Returns the principal of the connection itself, ignoring per-call credentials. Throws for an untrusted certificate.
+ */
 export function principalOfPeer({ principalOf }: Pick<ListenerIdentity, 'principalOf'>, peer: PeerFacts): string {
   const { certificate } = peer;
   if (principalOf === undefined || certificate === undefined) return ANONYMOUS_PRINCIPAL;
@@ -149,7 +154,9 @@ export function principalOfPeer({ principalOf }: Pick<ListenerIdentity, 'princip
   return principalOf(certificate.subject);
 }
 
-/** Whether a client that has sent no credentials is known by its certificate, where others must log in. */
+/**
+ * Whether a client without credentials is identified by its certificate, on a listener that otherwise requires them.
+ */
 export function isCertified(
   { principalOf }: Pick<ListenerIdentity, 'principalOf'>,
   { certificate }: PeerFacts,
@@ -159,7 +166,7 @@ export function isCertified(
 
 class Connection {
   readonly principal: string;
-  /** Who calls without credentials where others must send some; undefined: no one may. */
+  /** The certificate's identity, for calls without credentials; undefined if credentials are required. */
   readonly certified: (() => Identity) | undefined;
   readonly refusal: BarnabasError | undefined;
   readonly #callers = new Map<string, ConnectionCallers>();
@@ -220,7 +227,7 @@ function untrusted(subject: string): BarnabasError {
   );
 }
 
-/** Retriable: a client that has newer credentials goes on with them. */
+/** Retriable, so that a client with newer credentials reconnects with them. */
 function credentialsEnded(): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',

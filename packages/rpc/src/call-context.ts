@@ -1,6 +1,6 @@
 /**
- * The context of a call. Headers and signal are made only when a handler asks for them: most never do,
- * and an AbortController costs more than the rest of a small call's bookkeeping.
+ * The context of a call. Headers and signal are created lazily: most handlers never use them, and an AbortController
+ * costs more than the rest of a small call's bookkeeping.
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, CLIENT_ID_HEADER, ConnectionCallers } from './caller.js';
@@ -8,7 +8,7 @@ import type { Caller } from './caller.js';
 import { peerHost } from './types.js';
 import type { CallContext } from './types.js';
 
-/** Tells a handler, at most once, that its caller is gone. */
+/** Notifies a handler, at most once, that its caller is gone. */
 export class Cancellation {
   #controller: AbortController | undefined;
   #reason: BarnabasError | undefined;
@@ -34,13 +34,13 @@ export interface CallFacts {
   readonly peer: string;
   readonly timeoutMs: number | undefined;
   readonly givesMessages?: boolean;
-  /** Those of the connection that the call came over; by default one that has no listener's name and no principal. */
+  /** The callers of the call's connection. Defaults to an anonymous connection on an unnamed listener. */
   callers?(): ConnectionCallers;
   /** Called at most once. */
   headers(): ReadonlyMap<string, string>;
 }
 
-/** Its properties are its own and enumerable, so an interceptor may copy it with `{...context}`. */
+/** The context has only own, enumerable properties, so an interceptor may copy it with `{...context}`. */
 export function callContext(facts: CallFacts, cancellation: Cancellation): CallContext {
   let headers: ReadonlyMap<string, string> | undefined;
   let caller: Caller | undefined;

@@ -1,4 +1,4 @@
-/** What a call is told about endings that no handler chose; the same words over both transports. */
+/** Errors for calls that end without a handler's decision. Both transports use the same messages. */
 import { BarnabasError } from '@barnabas/protocol';
 
 export function cancelledHere(): BarnabasError {
@@ -9,7 +9,7 @@ export function brokenOffHere(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'the server broke the stream off', { cancelled: true });
 }
 
-/** For a server: its caller has cancelled, closed its connection or lost it. */
+/** On a server: the caller cancelled the call, or closed or lost its connection. */
 export function callerGone(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'the caller has cancelled the call or is gone');
 }

@@ -1,44 +1,44 @@
 /**
- * Who makes a call, as every handler sees it in `context.caller`. Authorization, quotas, metrics and logs go by
- * this value and never by headers or peers.
+ * The identity of a caller, as handlers see it in `context.caller`. Authorization, quotas, metrics and logs use this
+ * value, never headers or peer addresses.
  *
- * A gateway calls brokers for its clients and says for whom in headers (`callingFor`). What of that is believed is
- * decided here alone (`Forwarding`).
+ * A gateway calls brokers on behalf of its clients and identifies them in headers (`callingFor`). Only this module
+ * decides how far those headers are trusted (`Forwarding`).
  *
- * Invariant: calls of one connection for one client share one object, so a WeakMap may keep state for it.
+ * Invariant: all calls for one client on one connection share one object, so it can be used as a WeakMap key.
  */
 import { BarnabasError } from '@barnabas/protocol';
 
 export interface Caller {
-  /** Kafka's form, `User:name`. `User:ANONYMOUS` on a listener that does not authenticate. */
+  /** In Kafka's form, `User:name`. It is `User:ANONYMOUS` on a listener without authentication. */
   readonly principal: string;
   /** Kafka's client.id; empty if the client gave none. */
   readonly clientId: string;
-  /** The name of the listener that the call came in by; empty where the node's server has no named listeners. */
+  /** The listener that received the call; empty if the server has no named listeners. */
   readonly listener: string;
   /** The client's host without its port, or LOCAL_PEER for a role in the same process. */
   readonly address: string;
-  /** The principal of the gateway that makes this call for its client; undefined for a client's own call. */
+  /** The principal of the gateway that forwards the call; undefined for a direct call. */
   readonly gateway: string | undefined;
-  /** A node of the cluster makes this call, for a client or for itself. */
+  /** The call comes from a cluster node, for itself or on behalf of a client. */
   readonly isNode?: boolean;
-  /** The caller has logged in by a delegation token of its principal. */
+  /** The caller authenticated with one of its principal's delegation tokens. */
   readonly isByToken?: boolean;
 }
 
 /** The principal of a caller that has not been authenticated. */
 export const ANONYMOUS_PRINCIPAL = 'User:ANONYMOUS';
 
-/** The header that carries the caller's name for itself (Kafka's client.id). */
+/** The header that carries the client id (Kafka's client.id). */
 export const CLIENT_ID_HEADER = 'barnabas-client-id';
 const PRINCIPAL_HEADER = 'barnabas-client-principal';
 const ADDRESS_HEADER = 'barnabas-client-address';
 const BY_TOKEN_HEADER = 'barnabas-client-by-token';
-/** Nodes add it to all of their calls. */
+/** Nodes add this header to all their calls. */
 const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
 
-/** The headers of a call that a node makes for its own caller. */
+/** Returns the headers for a call that a node makes on behalf of its caller. */
 export function callingFor({ principal, clientId, address, isByToken }: Caller): Record<string, string> {
   return {
     [CLIENT_ID_HEADER]: clientId,
@@ -49,16 +49,16 @@ export function callingFor({ principal, clientId, address, isByToken }: Caller):
 }
 
 /**
- * What is believed of a caller that says for whom it calls:
- *   everything   principal, client id and address: a role of the same process, or a principal that may speak for others
- *   clients      the same of clients that this node has authenticated itself, by another protocol: the calls are their own
- *   client-id    the client id alone, which nothing protects anyway: listeners that do not authenticate
- *   own-calls    the same, and that it is a node is not believed: such listeners where no node calls
- *   nothing      the call is refused: any other authenticated principal
+ * Which forwarded identity headers are trusted:
+ *   everything   principal, client id and address: for roles in this process, and principals allowed to forward
+ *   clients      the same, for clients that this node authenticated over another protocol; the calls count as theirs
+ *   client-id    only the client id, which is unprotected anyway: for listeners without authentication
+ *   own-calls    the same, but a claim to be a node is ignored: for such listeners that no node uses
+ *   nothing      a forwarded call is rejected: for any other authenticated principal
  */
 export type Forwarding = 'everything' | 'clients' | 'client-id' | 'own-calls' | 'nothing';
 
-/** Clients for which one connection keeps callers; a client has one, a gateway's connection many. */
+/** Maximum number of cached callers per connection. A client's connection has one, and a gateway's has many. */
 const MAX_KEPT = 1_000;
 
 /** The callers of one connection and one principal. */
@@ -73,7 +73,7 @@ export class ConnectionCallers {
     private readonly isByToken = false,
   ) {}
 
-  /** Throws CLUSTER_AUTHORIZATION_FAILED where a principal calls for another one and may not do so. */
+  /** Throws CLUSTER_AUTHORIZATION_FAILED if the principal calls on behalf of another without permission. */
   of(headers: ReadonlyMap<string, string>): Caller {
     const clientId = headers.get(CLIENT_ID_HEADER) ?? '';
     const isOwn = this.forwarding === 'own-calls';

@@ -1,9 +1,9 @@
 /**
- * How a client protects its connections and proves who it is, from the keys of Kafka's clients: `security.protocol`,
- * `ssl.*` with PEM, `sasl.*`. The same settings serve the TypeScript client and the command line's profiles.
+ * Configures a client's encryption and authentication from Kafka's client keys: `security.protocol`, `ssl.*` (PEM only)
+ * and `sasl.*`. The TypeScript client and the command line's profiles use the same settings.
  *
- * Credentials go with every call as `authorization`: PLAIN as `Basic`, OAUTHBEARER as `Bearer`, and SCRAM and GSSAPI, which
- * log in first, as `Bearer` with the token that they were given.
+ * Every call carries credentials in `authorization`: PLAIN as `Basic`, and OAUTHBEARER as `Bearer`. SCRAM and GSSAPI
+ * authenticate first, and then send the issued token as `Bearer`.
  */
 import type { Logger } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
@@ -43,21 +43,21 @@ const KEYS = [
   'sasl.kerberos.service.name',
 ] as const;
 
-/** Values are texts, as in a properties file. Kafka's defaults. */
+/** Values are strings, as in a properties file. Defaults match Kafka's. */
 export type SecuritySettings = Partial<Record<(typeof KEYS)[number], string>>;
 
 export interface ClientSecurity {
-  /** Undefined: plaintext. */
+  /** Undefined for plaintext. */
   readonly tls: ChannelTls | undefined;
   readonly interceptors: readonly ClientInterceptor[];
-  /** Files are no longer followed. */
+  /** Stops watching the certificate files. */
   close(): void;
 }
 
-/** A token that is renewed in its file is taken up after this long. */
+/** Interval at which a token file is reread. */
 const TOKEN_REFRESH_MS = 10_000;
 
-/** Throws INVALID_CONFIG, which shows no secrets. */
+/** Throws INVALID_CONFIG, whose message contains no secrets. */
 export function clientSecurity(settings: SecuritySettings, options: { readonly logger?: Logger } = {}): ClientSecurity {
   const unknown = Object.keys(settings).find((name) => !KEYS.some((key) => key === name));
   if (unknown !== undefined) throw illegal(`${unknown} is no key of a client’s security: use ${KEYS.join(', ')}`);
@@ -127,7 +127,7 @@ function credentials(settings: SecuritySettings): ClientInterceptor {
   }
 }
 
-/** A token in a file, which others keep fresh, or from an authorization server. */
+/** Uses a token from a file that another process refreshes, or from an authorization server. */
 function bearerCredentials(settings: SecuritySettings): ClientInterceptor {
   const url = settings['sasl.oauthbearer.token.endpoint.url'] ?? '';
   if (/^https?:/.test(url)) return clientCredentialsLogin({ url, ...oauthClientOf(settings) });
@@ -147,7 +147,10 @@ function bearerCredentials(settings: SecuritySettings): ClientInterceptor {
   };
 }
 
-/** From its keys, or from a JAAS line as before Kafka 4.1: `clientId="…" clientSecret="…" scope="…"`. */
+/**
+ * Reads the OAuth client from its own keys, or from a JAAS entry as before Kafka 4.1: `clientId="…" clientSecret="…"
+ * scope="…"`.
+ */
 function oauthClientOf(settings: SecuritySettings): Omit<ClientCredentials, 'url'> {
   const jaas = new Map(parseJaas(settings['sasl.jaas.config'] ?? '').flatMap(({ options }) => [...options]));
   const clientId = settings['sasl.oauthbearer.client.credentials.client.id'] ?? jaas.get('clientId');

@@ -1,12 +1,12 @@
 /**
- * Messages to bytes and back, at the edge of the process. grpc-js itself only sees Buffers, so that
- * a message that does not decode becomes a typed refusal instead of an internal error.
+ * Encodes and decodes messages at the process boundary. grpc-js only sees Buffers, so that a malformed message causes a
+ * typed error instead of an internal one.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
 import type { MessageType } from './types.js';
 
-/** What grpc-js is given in place of an encoder and a decoder. */
+/** The identity function that grpc-js gets as its encoder and decoder. */
 export const asBytes = (bytes: Buffer): Buffer => bytes;
 
 /** Encodes a message to send. Throws MESSAGE_TOO_LARGE. */
@@ -29,7 +29,7 @@ export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method
   }
 }
 
-/** Decodes a server's message; one that does not decode is the server's failure. */
+/** Decodes a server's message. A malformed one is reported as a server error. */
 export function decodeResponse<T>(type: MessageType<T>, bytes: Uint8Array, method: string): T {
   try {
     return type.decode(bytes);

@@ -1,6 +1,6 @@
 /**
- * Opens channels: one for each address, shared. For every call a channel looks for its address in the
- * process first and on the network else, so that roles may come and go.
+ * Opens one shared channel per address. For every call, a channel looks for its address in this process first and
+ * otherwise uses the network, so that roles can start and stop at any time.
  */
 import { InvariantError, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -25,20 +25,20 @@ import type {
   StreamListener,
 } from './types.js';
 
-/** Deadline of a unary call that names none. */
+/** The default timeout of a unary call. */
 const DEFAULT_UNARY_TIMEOUT_MS = 30_000;
 
 export interface ConnectorOptions {
   readonly tls?: ClientTls | ChannelTls | undefined;
-  /** In this order; later ones win where they name the same header. */
+  /** Applied in order. If several set the same header, the last one wins. */
   readonly interceptors?: readonly ClientInterceptor[] | undefined;
   /** Sent with every call (Kafka's client.id). */
   readonly clientId?: string | undefined;
   readonly limits?: Partial<ClientLimits> | undefined;
-  /** The roles of this process (a LocalNetwork), or whatever else stands in for gRPC at some addresses. */
+  /** The roles in this process (a LocalNetwork), or another transport that replaces gRPC for some addresses. */
   readonly local?: TransportFinder | undefined;
   readonly logger?: Logger | undefined;
-  /** Told of every InvariantError that a stream's listener throws. */
+  /** Called for every InvariantError that a stream's listener throws. */
   readonly onFault?: FaultListener | undefined;
 }
 
@@ -128,7 +128,7 @@ class RoutingChannel implements Channel {
     try {
       const ready = this.#ready(name);
       if (ready !== undefined) {
-        // Why it fails, the next call tells.
+        // If authentication fails, the next call reports why.
         ready.catch(() => {});
         throw new BarnabasError('NETWORK_EXCEPTION', 'the client is logging in: open the stream again');
       }
@@ -138,7 +138,7 @@ class RoutingChannel implements Channel {
     }
   }
 
-  /** Undefined where no interceptor has to wait, which is nearly always. */
+  /** Returns undefined if no interceptor has to wait, which is almost always the case. */
   #ready(method: string): Promise<unknown> | undefined {
     const waits = this.options.interceptors?.flatMap((interceptor) => interceptor.ready?.(method, this) ?? []) ?? [];
     return waits.length === 0 ? undefined : Promise.all(waits);
@@ -191,7 +191,7 @@ class RoutingChannel implements Channel {
   }
 }
 
-/** A stream whose call could not even start. */
+/** A stream whose call failed before it started. */
 class StillbornStream implements MessageStream<unknown, unknown> {
   readonly bufferedBytes = 0;
 

@@ -1,4 +1,4 @@
-/** Finds files in a FileDescriptorSet by their names and by the symbols they define. Files stay the bytes they are. */
+/** Indexes a FileDescriptorSet by file name and by symbol. Files keep their original bytes. */
 import { Reader } from 'protobufjs/minimal.js';
 import { FileDescriptorProto } from 'protobufjs/ext/descriptor/index.js';
 import type { IDescriptorProto, IEnumDescriptorProto, IFileDescriptorProto } from 'protobufjs/ext/descriptor/index.js';
@@ -14,16 +14,18 @@ export class DescriptorIndex {
     private readonly symbols: ReadonlyMap<string, string>,
   ) {}
 
-  /** The name of the file that defines a message, field, enumeration, value, service or method by its full name. */
+  /**
+   * Returns the name of the file that defines a fully qualified message, field, enum, enum value, service or method.
+   */
   fileOf(symbol: string): string | undefined {
     return this.symbols.get(symbol);
   }
 
-  /** The file and all that it imports, each once, itself first; undefined for a file that is not there. */
+  /** Returns the file followed by its transitive imports, each once; undefined for an unknown file. */
   withDependencies(name: string | undefined): readonly Uint8Array[] | undefined {
     if (name === undefined || !this.files.has(name)) return undefined;
     const reached = new Set([name]);
-    // A set visits what is added to it while it is walked.
+    // Iterating over a Set also visits the elements added during the iteration.
     for (const each of reached) for (const next of this.files.get(each)?.dependencies ?? []) reached.add(next);
     return [...reached].flatMap((each) => this.files.get(each)?.bytes ?? []);
   }
@@ -68,7 +70,7 @@ function* messageSymbols(scope: string, message: IDescriptorProto): Generator<st
   for (const enumeration of message.enumType ?? []) yield* enumSymbols(name, enumeration);
 }
 
-/** Values are siblings of their enumeration, as in C++. */
+/** Enum values are scoped as siblings of their enum, as in C++. */
 function* enumSymbols(scope: string, enumeration: IEnumDescriptorProto): Generator<string> {
   yield join(scope, enumeration.name);
   for (const value of enumeration.value ?? []) yield join(scope, value.name);

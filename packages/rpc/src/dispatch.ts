@@ -1,11 +1,11 @@
 /**
- * Finds the handler of a call and runs it, the same for every transport: interceptors first, then
- * the handler; errors that they throw get their names here and nowhere else.
+ * Dispatches a call in the same way for every transport: interceptors first, then the handler. Errors that they throw
+ * are classified only here.
  *
- *   BarnabasError    the answer, as it is
- *   InvariantError   a fault: reported to the role that registered the service, which then ends; the
- *                    caller gets UNKNOWN_SERVER_ERROR
- *   anything else    a bug without a name: logged, and answered with UNKNOWN_SERVER_ERROR
+ *   BarnabasError    returned to the caller unchanged
+ *   InvariantError   a fault: reported to the role that registered the service, which then stops; the caller gets
+ *                    UNKNOWN_SERVER_ERROR
+ *   anything else    an unexpected error: logged, and returned as UNKNOWN_SERVER_ERROR
  */
 import { assert, InvariantError } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -26,15 +26,15 @@ import type {
 export interface DispatchOptions {
   readonly interceptors: readonly ServerInterceptor[];
   readonly logger: Logger;
-  /** For services that did not name their own. */
+  /** Used for services that have no fault listener of their own. */
   readonly onFault?: FaultListener | undefined;
 }
 
-/** One method that is served. */
+/** One served method. */
 export class Route {
   /** `barnabas.v1.LogService/Produce`. */
   readonly name: string;
-  /** Served without a check of the caller. */
+  /** Whether the method is served without authentication. */
   readonly isOpen: boolean;
 
   constructor(
@@ -55,7 +55,7 @@ export class Route {
     return this.method.responseStream ? 'server-stream' : 'unary';
   }
 
-  /** Rejects with a BarnabasError only. */
+  /** Rejects only with a BarnabasError. */
   async unary(request: () => unknown, context: CallContext, admission?: CallAdmission): Promise<unknown> {
     try {
       const isKnown = admission?.admit(() => context.headers.get('authorization'));
@@ -67,7 +67,7 @@ export class Route {
     }
   }
 
-  /** `request` gives the message of a server stream, and nothing for a bidirectional one. */
+  /** `request` returns the request of a server stream, and nothing for a bidirectional one. */
   stream(
     stream: StreamEnd<unknown, unknown>,
     request: () => unknown,
@@ -92,7 +92,7 @@ export class Route {
     }
   }
 
-  /** Fails a stream that its handler may not have seen. */
+  /** Fails a stream, which may not have reached its handler. */
   reject(stream: StreamEnd<unknown, unknown>, error: unknown): void {
     stream.end(this.classify(error));
     // Without a listener, messages that the caller still sends would never be read.
@@ -142,7 +142,7 @@ export class Route {
   }
 }
 
-/** Every method of the services, checked for a handler each. */
+/** Returns a route for every method of the services, and asserts that each has a handler. */
 export function routesOf(services: readonly ServiceRegistration[], options: DispatchOptions): Route[] {
   return services.flatMap((registration) =>
     Object.entries(registration.definition.methods).map(([key, method]) => {

@@ -1,7 +1,7 @@
 /**
- * grpc.health.v1: Check, Watch and List. Written here and not taken from grpc-health-check because
- * that loads its schema from a file when it is imported (measured: 70 to 170 ms and 5.5 MB at start).
- * Unlike there, the status NOT_FOUND of an unknown service carries an error code like every other.
+ * grpc.health.v1: Check, Watch and List. The grpc-health-check package is not used because it loads its schema from a
+ * file on import (measured: 70 to 170 ms and 5.5 MB at startup). Unlike in that package, the NOT_FOUND status for an
+ * unknown service carries an error code, like every other status.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { Reader, Writer } from 'protobufjs/minimal.js';
@@ -92,7 +92,7 @@ export const HealthDefinition = {
 
 type WatchStream = ResponseStream<{ status: ServingStatus }>;
 
-/** The health of a node, '' by name, and of each of its services. */
+/** The health of a node (named '') and of each of its services. */
 export class Health {
   readonly service: ServiceRegistration;
   readonly #statuses: Map<string, ServingStatus>;
@@ -118,7 +118,7 @@ export class Health {
     }
   }
 
-  /** The node goes: everything is NOT_SERVING, and watches end so that they do not hold up the stop. */
+  /** Marks everything NOT_SERVING for shutdown, and ends the watches so that they do not delay it. */
   stop(): void {
     for (const name of this.#statuses.keys()) this.set(name, false);
     for (const stream of this.#watchers.keys()) stream.end();

@@ -1,6 +1,6 @@
 /**
- * What one call, stream or connection may cost. Every limit is checked where bytes enter or leave;
- * a peer that sends too much or never reads costs at most what stands here.
+ * Resource limits for a call, stream or connection. They are enforced where bytes enter or leave, so they bound the
+ * cost of a peer that sends too much or never reads.
  */
 import { assert } from '@barnabas/common';
 
@@ -10,66 +10,69 @@ const MiB = 1024 * KiB;
 /** Limits of one call, for both sides and both transports. */
 export interface Limits {
   /**
-   * Largest message, sent or received; larger ones fail with MESSAGE_TOO_LARGE. Must leave room for
-   * the largest batch (message.max.bytes) and its envelope. Default 16 MiB.
+   * Maximum size of a sent or received message. Larger ones fail with MESSAGE_TOO_LARGE. Must allow for the largest
+   * batch (message.max.bytes) and its envelope. Default 16 MiB.
    */
   readonly maxMessageBytes: number;
-  /** `write` returns false from this many buffered bytes on; `onDrain` comes at half of it. Default 1 MiB. */
+  /** `write` returns false once this many bytes are buffered, and `onDrain` is called at half of it. Default 1 MiB. */
   readonly writeHighWaterBytes: number;
   /**
-   * A stream that has more than this waiting for its peer, because its handler goes on after `write` has
-   * returned false, is broken off. A single larger message is allowed when nothing else waits. Default 64 MiB.
+   * A stream is aborted if it buffers more than this for its peer, which happens if a handler keeps writing after
+   * `write` returned false. A single larger message is allowed if nothing else is buffered. Default 64 MiB.
    */
   readonly maxBufferedBytes: number;
 }
 
-/** Limits of a server, on top of those of a call. */
+/** Limits of a server, in addition to those of a call. */
 export interface ServerLimits extends Limits {
-  /** Connections at once; further ones are closed as they come. Default 10,000. */
+  /** Maximum number of concurrent connections. Additional ones are closed immediately. Default 10,000. */
   readonly maxConnections: number;
-  /** Calls at once on one connection. Default 1,000. */
+  /** Maximum number of concurrent calls per connection. Default 1,000. */
   readonly maxStreamsPerConnection: number;
-  /** Request headers of one call, all together. Default 16 KiB. */
+  /** Maximum total size of a call's request headers. Default 16 KiB. */
   readonly maxHeaderBytes: number;
-  /** Bytes that a client may send on one stream ahead of its reader (HTTP/2 window). Default 1 MiB. */
+  /** The HTTP/2 flow control window of a stream: how far a client may send ahead of the reader. Default 1 MiB. */
   readonly streamWindowBytes: number;
-  /** The same for all streams of a connection together. Default 8 MiB. */
+  /** The flow control window of a whole connection. Default 8 MiB. */
   readonly connectionWindowBytes: number;
-  /** Calls that one connection may cancel at once, from Node 22 on; Node's own limit of 1,000 ends connections of busy clients. Default 100,000. */
+  /**
+   * How many calls a connection may cancel in a burst, on Node 22 and later. Node's own limit of 1,000 disconnects busy
+   * clients. Default 100,000.
+   */
   readonly streamResetBurst: number;
-  /** Calls that one connection may cancel in a second for as long as it likes. Default 10,000. */
+  /** The sustained number of calls that a connection may cancel per second. Default 10,000. */
   readonly streamResetRate: number;
 }
 
-/** How long connections of a server live. */
+/** Lifetime limits for a server's connections. */
 export interface ConnectionAge {
   /**
-   * A connection is told to end after this long, and 10 % more or less: its client makes a new one, which a
-   * balancer may send elsewhere. Absent: never.
+   * A connection is asked to close after this long, plus or minus 10%. The client then reconnects, which lets a load
+   * balancer move it. Unlimited if absent.
    */
   readonly maxAgeMs?: number | undefined;
-  /** How long streams may go on after that before they are broken off. Absent: for as long as they like. */
+  /** How long streams may continue after that before they are aborted. Unlimited if absent. */
   readonly maxAgeGraceMs?: number | undefined;
-  /** A connection without calls ends after this long. Absent: never. */
+  /** A connection without calls is closed after this long. Unlimited if absent. */
   readonly maxIdleMs?: number | undefined;
 }
 
-/** Limits of a connector, on top of those of a call. */
+/** Limits of a connector, in addition to those of a call. */
 export interface ClientLimits extends Limits {
   /** Bytes that a server may send ahead of the reader, on a stream and on a connection. Default 4 MiB. */
   readonly flowControlWindowBytes: number;
   /**
-   * Streams at once on one connection; for more a further connection is opened. Must be below what servers, and
-   * proxies before them, allow, with room for unary calls. Default 100.
+   * Maximum number of concurrent streams per connection, beyond which another connection is opened. Must be below the
+   * limits of servers and proxies, leaving capacity for unary calls. Default 100.
    */
   readonly maxStreamsPerConnection: number;
   /**
-   * How long a server may take to answer a new connection before it is given up and its name looked up again
+   * How long to wait for a server to respond on a new connection before closing it and resolving the host name again
    * (Kafka's socket.connection.setup.timeout.ms). Default 10,000.
    */
   readonly connectTimeoutMs: number;
   /**
-   * The heartbeat interval to ask for on streams of the public API. A stream fails with NETWORK_EXCEPTION after three
+   * The heartbeat interval to request on streams of the public API. A stream fails with NETWORK_EXCEPTION after three
    * intervals of silence. Default 10,000.
    */
   readonly heartbeatIntervalMs: number;

@@ -1,4 +1,4 @@
-/** A call with everything decided but its transport. */
+/** A fully prepared call, independent of its transport. */
 import type { Classify, StreamEnd } from './stream-end.js';
 import type { MethodDefinition } from './types.js';
 
@@ -9,18 +9,18 @@ export interface OutgoingCall {
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number | undefined;
   readonly signal: AbortSignal | undefined;
-  /** Names what a listener of the caller's throws. */
+  /** Classifies exceptions thrown by the caller's listener. */
   readonly classify: Classify;
 }
 
-/** What every transport offers for one address. */
+/** The interface that every transport implements for one address. */
 export interface Transport {
   unary(call: OutgoingCall, request: unknown): Promise<unknown>;
-  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot even start. */
+  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown>;
 }
 
 export interface TransportFinder {
-  /** Undefined: the address is not one of these, and gRPC's to call. */
+  /** Returns undefined if the address should be called over gRPC. */
   find(address: string): Transport | undefined;
 }

@@ -1,11 +1,10 @@
 /**
- * grpc.reflection, v1 and v1alpha, so that grpcurl and its like work without .proto files. Nothing is
- * loaded until the first reflection call: the schema and its loader would cost every start more than
- * 50 ms and 10 MB.
+ * grpc.reflection, v1 and v1alpha, so that tools such as grpcurl work without .proto files. Nothing is loaded until the
+ * first reflection call, because the schema and its loader would add more than 50 ms and 10 MB to every startup.
  *
- * Not by @grpc/reflection: it takes descriptors that protobufjs has made again from a parsed schema,
- * and those have map entries that Go refuses and optional fields that are not. Ours are the compiler's
- * own bytes (gen/descriptors.ts).
+ * @grpc/reflection is not used because it takes descriptors that protobufjs regenerates from a parsed schema. Those
+ * have map entries that Go rejects and fields wrongly marked optional. Ours are the compiler's own bytes
+ * (gen/descriptors.ts).
  */
 import { assert } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
@@ -37,7 +36,7 @@ function definition(version: (typeof VERSIONS)[number]) {
   } as const;
 }
 
-/** What of a request is read, under the names of reflection.proto. */
+/** The request fields that are used, named as in reflection.proto. */
 interface ReflectionRequest {
   readonly host: string;
   /** Which of the fields below is set. */
@@ -53,7 +52,7 @@ interface Loaded {
   readonly methods: ReadonlyMap<string, LoadedMethod<object, object>>;
 }
 
-/** Registrations for both versions; they list `services` and themselves. */
+/** Returns registrations for both versions, which list `services` and themselves. */
 export function reflectionServices(services: readonly string[]): ServiceRegistration[] {
   const listed = [...services, ...VERSIONS.map((version) => definition(version).fullName)].sort();
   let loading: Promise<Loaded> | undefined;
@@ -105,7 +104,7 @@ function respond(request: ReflectionRequest, index: DescriptorIndex, services: r
       if (index.fileOf(type) === undefined) return notFound(type);
       return { all_extension_numbers_response: { base_type_name: type, extension_number: [] } };
     }
-    // Nothing that is served has extensions.
+    // No served message has extensions.
     case 'file_containing_extension':
       return notFound(`an extension of ${request.file_containing_extension?.containing_type ?? ''}`);
     default:

@@ -1,31 +1,31 @@
 /**
- * A role: what a process runs. A composition root binds a role's services to a server first, with
- * health NOT_SERVING, then starts the role, then reports its services as serving, and the node once it is ready.
+ * A role that a process runs. The composition root binds the role's services to a server with health NOT_SERVING,
+ * starts the role, reports its services as serving, and finally reports the node as serving once it is ready.
  */
 import type { Clock, Logger, Metrics, PortProbe, Random, Timers, Tracer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceDefinition } from './types.js';
 
-/** Everything from outside that a role needs, handed in by its composition root. */
+/** A role's external dependencies, injected by its composition root. */
 export interface Environment {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Absent where tracing is off. */
+  /** Absent if tracing is disabled. */
   readonly tracer?: Tracer | undefined;
   /** Without it, a dead broker is noticed only when its session expires. */
   readonly probe?: PortProbe | undefined;
 }
 
-/** A service and what answers its calls. */
+/** A service and its handlers. */
 export interface ServiceRegistration {
   readonly definition: ServiceDefinition;
   readonly handlers: Readonly<Record<string, unknown>>;
-  /** Told of every InvariantError that a handler or its stream listener throws; the role ends by it. */
+  /** Called for every InvariantError that a handler or its stream listener throws. The role then stops. */
   readonly onFault?: FaultListener | undefined;
-  /** Methods that need no credentials: health checks, and logging in. */
+  /** Methods that need no credentials: health checks and authentication. */
   readonly openMethods?: readonly string[] | undefined;
 }
 
@@ -39,8 +39,8 @@ export function service<S extends ServiceDefinition>(
 }
 
 /**
- * A handler for every method that refuses it with UNSUPPORTED_VERSION: what a node that serves only a part
- * of a service, such as one of a test, adds its own handlers to.
+ * Returns handlers that reject every method with UNSUPPORTED_VERSION. A node that implements only part of a service,
+ * such as a test node, overrides some of them.
  */
 export function refuseAll<S extends ServiceDefinition>(definition: S): Handlers<S> {
   const refuse = (method: MethodDefinition<unknown, unknown>) => {
@@ -59,23 +59,28 @@ function refuseStream(stream: MessageStream<never, unknown>, error: BarnabasErro
   stream.end(error);
 }
 
-/** Where a server has been bound. */
+/** The address to which a server is bound. */
 export interface BoundAddress {
   readonly host: string;
   readonly port: number;
-  /** All listeners by name, where the server has several: the one above is the first of them. */
+  /** All listeners by name, if the server has several. `host` and `port` describe the first. */
   readonly listeners?: readonly { readonly name: string; readonly host: string; readonly port: number }[];
 }
 
 export interface Role {
   readonly name: 'controller' | 'broker' | 'gateway';
   readonly services: readonly ServiceRegistration[];
-  /** Resolves when the role serves. Called once. */
+  /** Resolves when the role is serving. Called once. */
   start(bound: BoundAddress): Promise<void>;
-  /** After the start: resolves when another node of its kind may be stopped. Absent where that is at once. */
+  /**
+   * After `start`, resolves when it is safe to stop another node of the same kind. Absent if that is safe immediately.
+   */
   ready?(): Promise<void>;
-  /** Ends in good order within `graceMs`; afterwards nothing of the role runs. May be called while it starts. */
+  /** Shuts down gracefully within `graceMs`, leaving nothing running. May be called during startup. */
   stop(graceMs: number): Promise<void>;
-  /** Rejects with the fault (a broken invariant, a dead disk) after which the process must end non-zero. Never resolves. */
+  /**
+   * Rejects with a fault (a broken invariant, a failed disk) after which the process must exit non-zero. Never
+   * resolves.
+   */
   readonly failed: Promise<never>;
 }

@@ -1,25 +1,25 @@
 /**
- * What every end of every stream has in common, whatever the transport: the listener is told things
- * in a legal order, and an exception from it ends the stream instead of the process.
+ * The base class of all stream ends, for every transport. It calls the listener in a valid order, and an exception from
+ * the listener ends the stream instead of the process.
  *
  * Invariants:
- *   SE1  `onClose` comes exactly once, after `handle` has returned, and nothing comes after it
- *   SE2  after a server's `end` and after a `cancel` of its own an end hears nothing but `onClose`
- *   SE3  an exception thrown by a listener breaks the stream off and is classified once
+ *   SE1  `onClose` is called exactly once, after `handle` has returned, and nothing follows it
+ *   SE2  after a server's `end`, or its own `cancel`, an end receives only `onClose`
+ *   SE3  an exception thrown by a listener aborts the stream and is classified once
  */
 import { assert } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { MessageStream, StreamListener } from './types.js';
 
-/** Names an exception, and reports it if it is a fault or has no name. */
+/** Converts an exception to a BarnabasError, and reports it if it is a fault or unexpected. */
 export type Classify = (error: unknown) => BarnabasError;
 
 export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   #listener: StreamListener<In> | undefined;
   #over = false;
-  /** Only `onClose` is still to come. */
+  /** Only `onClose` remains to be delivered. */
   #muted = false;
-  /** Set when the stream ended before anybody listened. */
+  /** Set if the stream ended before it had a listener. */
   #unheard: { readonly error: BarnabasError | undefined } | undefined;
 
   protected constructor(protected readonly classify: Classify) {}
@@ -30,9 +30,9 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   abstract cancel(): void;
   abstract pause(): void;
   abstract resume(): void;
-  /** The listener is there: start to deliver. */
+  /** Starts delivery, once the listener is set. */
   protected abstract begin(): void;
-  /** Ends the stream with `error` because this end cannot go on. `finish` follows. */
+  /** Aborts the stream with `error` because this end cannot continue. `finish` follows. */
   protected abstract breakOff(error: BarnabasError): void;
 
   handle(listener: StreamListener<In>): void {
@@ -40,7 +40,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
     this.#listener = listener;
     const unheard = this.#unheard;
     if (unheard === undefined) this.begin();
-    // Never inside `handle`: who calls it may not be ready to be told.
+    // Never call back inside `handle`, because its caller may not be ready.
     else queueMicrotask(() => this.#tellClose(listener, unheard.error));
   }
 
@@ -49,7 +49,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
     return this.#over;
   }
 
-  /** For who keeps track of open streams. */
+  /** For code that tracks open streams. */
   get isOver(): boolean {
     return this.#over;
   }
@@ -58,7 +58,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
     return this.#listener !== undefined;
   }
 
-  /** This end has had enough: of what still comes, it is told nothing but `onClose`. */
+  /** Suppresses all further events except `onClose`. */
   protected mute(): void {
     this.#muted = true;
   }

@@ -1,4 +1,4 @@
-/** What a transport is made of, for other implementations: the simulator has one whose network is in virtual time. */
+/** Building blocks for other transports, such as the simulator's, whose network runs in virtual time. */
 export { ConnectionCallers } from './caller.js';
 export { callContext, Cancellation } from './call-context.js';
 export { brokenOffHere, callerGone, cancelledHere, deadlinePassed, notServed } from './call-errors.js';

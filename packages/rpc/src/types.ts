@@ -1,21 +1,21 @@
 /**
- * How services talk, without saying over what. Handlers are written against these types, and are
- * served over gRPC or called directly by a role in the same process: neither side can tell.
+ * Transport-independent RPC types. Handlers written against them can be served over gRPC or called directly by a role
+ * in the same process, and neither side can tell the difference.
  *
- * Rules that both transports keep:
- *   RPC1  messages of one stream arrive whole, in order, at most once
- *   RPC2  after `onClose` nothing more is delivered; it comes exactly once, whatever ends the stream
+ * Both transports guarantee:
+ *   RPC1  a stream's messages arrive complete, in order and at most once
+ *   RPC2  `onClose` is called exactly once, however the stream ends, and nothing is delivered after it
  *   RPC3  every failure that reaches a caller is a BarnabasError
- *   RPC4  a message handed over is not changed afterwards by either side; byte fields may be views of
- *         a larger buffer, so a receiver that keeps one copies it. A message that came over the network (peer
- *         other than LOCAL_PEER) belongs to its receiver, which may keep and change it
- *   RPC5  `write` never throws and never blocks; false means: wait for `onDrain`
+ *   RPC4  neither side modifies a message after it is sent. Byte fields may be views of a larger buffer, so a receiver
+ *         that keeps one must copy it. A message that arrived over the network (the peer is not LOCAL_PEER) belongs
+ *         to its receiver, which may keep and modify it
+ *   RPC5  `write` never throws or blocks; if it returns false, wait for `onDrain`
  */
 import type { InvariantError } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Caller } from './caller.js';
 
-/** Encodes and decodes a message; what the generated code offers. */
+/** Encodes and decodes a message. Implemented by the generated code. */
 export interface MessageType<T> {
   encode(message: T): { finish(): Uint8Array };
   decode(input: Uint8Array): T;
@@ -37,26 +37,29 @@ export interface ServiceDefinition {
   readonly methods: Readonly<Record<string, MethodDefinition<unknown, unknown>>>;
 }
 
-/** The address of a caller in the same process. Its messages are its own; those of any other are the handler's alone. */
+/**
+ * The address of a caller in the same process. It still owns its messages; those of any other peer belong to the
+ * handler.
+ */
 export const LOCAL_PEER = 'local';
 
 /**
- * A caller's address without its port, which says nothing to people. An IPv4 address is one although the listener takes IPv6
- * as well: access rules name it so.
+ * Returns a caller's address without its port, which is meaningless to users. An IPv4-mapped address from a dual-stack
+ * listener is returned as plain IPv4, which is how ACLs specify it.
  */
 export function peerHost(peer: string): string {
   return peer.replace(/:\d+$/, '').replace(/^::ffff:(?=\d+\.)/, '');
 }
 
-/** What a handler knows about a call beside its message. */
+/** The information that a handler has about a call, apart from its messages. */
 export interface CallContext {
   /** The service's full name and the method's name: `barnabas.v1.LogService/Produce`. */
   readonly method: string;
-  /** Who makes the call: what authorization, quotas, metrics and logs go by. */
+  /** The caller's identity, used for authorization, quotas, metrics and logs. */
   readonly caller: Caller;
   /** The caller's address, or LOCAL_PEER for a role in the same process. */
   readonly peer: string;
-  /** Its messages are the handler's alone, as those of any other peer, although it is LOCAL_PEER. */
+  /** The handler owns the call's messages, as with a remote peer, even though the peer is LOCAL_PEER. */
   readonly givesMessages?: boolean;
   /** Value of the `barnabas-client-id` header; empty if the client gave none. */
   readonly clientId: string;
@@ -64,45 +67,48 @@ export interface CallContext {
   readonly headers: ReadonlyMap<string, string>;
   /** Aborted when the caller is gone, has cancelled, or its deadline has passed. */
   readonly signal: AbortSignal;
-  /** Milliseconds left until the caller's deadline when the call came in; undefined if it set none. */
+  /** Milliseconds until the caller's deadline when the call arrived; undefined if it set none. */
   readonly timeoutMs: number | undefined;
 }
 
-/** What one end of a stream is told. Set before the first message by `handle`. */
+/** Receives the events of one stream end. Set it with `handle` before the first message. */
 export interface StreamListener<In> {
   onMessage(message: In): void;
-  /** The other side has said all it will say, and has neither cancelled nor gone. A server may still write. */
+  /** The peer has finished writing, and has neither cancelled nor disconnected. A server may still write. */
   onEnd?(): void;
   /** `write` may be called again after it returned false. */
   onDrain?(): void;
-  /** The stream is over: undefined if both sides ended it in good order. */
+  /** The stream has closed. `error` is undefined if both sides ended it gracefully. */
   onClose(error: BarnabasError | undefined): void;
 }
 
 /** One end of a stream of messages. */
 export interface MessageStream<In, Out> {
-  /** Must be called once, in the turn in which the stream was got. */
+  /** Must be called once, in the event loop turn in which the stream was obtained. */
   handle(listener: StreamListener<In>): void;
-  /** False: the transport's buffer is full; go on after onDrain. After the stream is over it does nothing and returns true. */
+  /**
+   * Returns false if the transport's buffer is full; continue after onDrain. On a closed stream it does nothing and
+   * returns true.
+   */
   write(message: Out): boolean;
-  /** No more messages from this side. On a server, with an error: the call fails with it. */
+  /** Ends writing on this side. On a server, passing an error fails the call with it. */
   end(error?: BarnabasError): void;
-  /** Breaks the stream off at once, in both directions. */
+  /** Aborts the stream immediately in both directions. */
   cancel(): void;
-  /** Stops delivery of incoming messages, and in time the sender; what is on its way may still come. */
+  /** Pauses delivery of incoming messages, and eventually the sender. Messages in flight may still arrive. */
   pause(): void;
   resume(): void;
   /**
-   * Resolves once the other side's machine has answered, though its program may be busy and read nothing; does
-   * not while nothing comes back, and rejects when the connection is given up. Absent where the other side cannot
-   * be gone without this side being told, and on a client, whose channel watches its server by itself.
+   * Resolves when the peer's host responds, even if its application is busy and not reading. Stays pending while there
+   * is no response, and rejects if the connection is dropped. Absent if the peer cannot disappear unnoticed, and on a
+   * client, whose channel monitors the server itself.
    */
   ping?(): Promise<void>;
   /** Bytes written and not yet handed to the operating system, as far as the transport knows. */
   readonly bufferedBytes: number;
   /**
    * On a client: the bytes that may still be written before a proxy resets the stream for its total size. The caller
-   * continues on a new stream before they are used up. Absent or infinite if no such limit is known.
+   * should switch to a new stream before they run out. Absent or infinite if no such limit is known.
    */
   readonly remainingBytes?: number;
 }
@@ -130,11 +136,13 @@ export type Handlers<S extends { methods: object }> = {
 
 /** Options of one call. */
 export interface CallOptions {
-  /** Fails with REQUEST_TIMED_OUT after this long. Streams have none by default, unary calls 30,000. */
+  /**
+   * The call fails with REQUEST_TIMED_OUT after this long. The default is 30,000 for unary calls, and none for streams.
+   */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
   readonly headers?: Readonly<Record<string, string>>;
-  /** The caller for whom this node makes the call: what is called sees it as its own caller. */
+  /** The caller on whose behalf this node calls. The callee sees it as its own caller. */
   readonly onBehalfOf?: Caller | undefined;
 }
 
@@ -149,7 +157,7 @@ export type ServiceClient<S extends { methods: object }> = {
   readonly [K in keyof S['methods']]: CallerOf<S['methods'][K]>;
 };
 
-/** A way to one address. Reconnects by itself; calls made while it is down fail with NETWORK_EXCEPTION. */
+/** A channel to one address. It reconnects automatically; calls made while it is down fail with NETWORK_EXCEPTION. */
 export interface Channel {
   /** `host:port`. */
   readonly address: string;
@@ -157,38 +165,41 @@ export interface Channel {
   close(): void;
 }
 
-/** Opens channels; one channel for each address is shared. */
+/** Opens channels, sharing one per address. */
 export interface Connector {
   channel(address: string): Channel;
   close(): void;
 }
 
-/** Told of every broken invariant that code called by this package ran into. */
+/** Called for every invariant violation in code that this package calls. */
 export type FaultListener = (fault: InvariantError, method: string) => void;
 
-/** Runs around every call: authentication and tracing plug in here. */
+/** Runs for every call. Authentication and tracing plug in here. */
 export interface ServerInterceptor {
-  /** Throws a BarnabasError to refuse. May return a changed context. Runs before any message is delivered. */
+  /**
+   * Runs before any message is delivered. Throws a BarnabasError to reject the call, and may return a modified context.
+   */
   admit(context: CallContext): CallContext | Promise<CallContext>;
 }
 
-/** Adds to every call a client makes. */
+/** Adds headers to every call that a client makes. */
 export interface ClientInterceptor {
   /** Headers for the call, for example credentials or a trace id. */
   headers(method: string): Readonly<Record<string, string>>;
   /**
-   * For who must log in before there are headers: resolves when there are, undefined when they are there now. A call
-   * waits for it; a stream fails with NETWORK_EXCEPTION meanwhile, and is to be opened again.
+   * For interceptors that must authenticate before they can supply headers. Returns a promise that resolves when the
+   * headers are available, or undefined if they already are. A unary call waits for it. A stream fails with
+   * NETWORK_EXCEPTION in the meantime, and must be reopened.
    */
   ready?(method: string, channel: Channel): Promise<void> | undefined;
 }
 
 /** A running server. */
 export interface RunningServer {
-  /** The port it listens on: the one asked for, or the one the system gave for 0. */
+  /** The listening port: the requested one, or the one that the system assigned for 0. */
   readonly port: number;
-  /** Health for one service, or for the whole node with ''. */
+  /** Sets the health of one service, or of the whole node with ''. */
   setServing(service: string, serving: boolean): void;
-  /** Refuses new calls, waits up to `graceMs` for running ones, then breaks them off. */
+  /** Rejects new calls, waits up to `graceMs` for running ones, and then aborts them. */
   stop(graceMs: number): Promise<void>;
 }

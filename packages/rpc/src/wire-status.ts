@@ -1,11 +1,11 @@
 /**
- * Errors on the wire: a BarnabasError as the gRPC status of a failed call, and every gRPC status as a
- * BarnabasError. Written down for client authors in docs/protocols/wire.md.
+ * Converts a BarnabasError to the gRPC status of a failed call, and any gRPC status to a BarnabasError. See
+ * docs/protocols/wire.md for the description aimed at client authors.
  *
- * A status made by Barnabas carries `grpc-status-details-bin` (google.rpc.Status with one
- * barnabas.v1.Error) and the trailers `barnabas-error-code` and `barnabas-retriable`. A status without them comes from
- * grpc-js, a proxy or the network, and is mapped by its code. THROTTLING_QUOTA_EXCEEDED has a google.rpc.RetryInfo too:
- * without it clients by gRPC's conventions, such as those of OpenTelemetry, take RESOURCE_EXHAUSTED for final.
+ * A status from Barnabas carries `grpc-status-details-bin` (a google.rpc.Status with one barnabas.v1.Error) and the
+ * trailers `barnabas-error-code` and `barnabas-retriable`. A status without them comes from grpc-js, a proxy or the
+ * network, and is mapped by its code. THROTTLING_QUOTA_EXCEEDED also carries a google.rpc.RetryInfo. Without it,
+ * clients that follow gRPC's conventions, such as OpenTelemetry's, treat RESOURCE_EXHAUSTED as permanent.
  */
 import { BarnabasError, ERRORS, errorFromProto, errorToProto, isErrorName, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -23,10 +23,10 @@ const RETRIABLE_TRAILER = 'barnabas-retriable';
 const DETAILS_TRAILER = 'grpc-status-details-bin';
 const TYPE_URL = 'type.googleapis.com/barnabas.v1.Error';
 const RETRY_INFO_URL = 'type.googleapis.com/google.rpc.RetryInfo';
-/** When a caller that was refused for its pace may come again. */
+/** How long a throttled caller should wait before retrying. */
 export const RETRY_AFTER_SECONDS = 1;
 
-/** The text goes into headers twice, and a client may refuse more than 8 KiB of them. */
+/** The message appears twice in the headers, and a client may reject more than 8 KiB of headers. */
 const MAX_TEXT = 1_024;
 
 export function toWireStatus(error: BarnabasError): WireStatus {
@@ -65,7 +65,9 @@ export function fromWireStatus(status: ReceivedStatus, kind: 'unary' | 'stream' 
   });
 }
 
-/** The stream was cut by something in between, perhaps for its size: the connection is intact and no server has answered. */
+/**
+ * Whether an intermediary reset the stream, perhaps for its size: the connection is intact, and no server responded.
+ */
 export function isProxyReset({ code, details, metadata }: ReceivedStatus): boolean {
   if ((metadata?.get(ERROR_CODE_TRAILER).length ?? 0) > 0) return false;
   const isReset = code === Status.INTERNAL && details.startsWith('Received RST_STREAM');
@@ -105,7 +107,7 @@ function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'):
   return error(nameOfStatus(code, ''), 'check that it accepts this client and routes gRPC to the gateways');
 }
 
-/** The cause in grpc-js' text for a connection that it could not make: `connect ECONNREFUSED 127.0.0.1:7600`. */
+/** Extracts the cause from grpc-js's connection failure message, such as `connect ECONNREFUSED 127.0.0.1:7600`. */
 function connectionFault(details: string): string | undefined {
   return /^No connection established\. Last error: (?:Error: )?(.+?)\.? Resolution note:/s.exec(details)?.[1];
 }
@@ -127,10 +129,10 @@ function tlsMismatch(fault: string): BarnabasError | undefined {
   );
 }
 
-/** grpc-js' texts for a stream that was reset, or that ended without trailers: no server has answered. */
+/** grpc-js's messages for a stream that was reset or ended without trailers, so that no server responded. */
 const BROKEN_STREAM = /^(Received RST_STREAM|Write error: |No status information|Received HTTP status code 200)/;
 
-/** What a status that Barnabas did not make means. */
+/** Maps a status that did not come from Barnabas to an error name. */
 function nameOfStatus(code: Status, details: string): ErrorName {
   switch (code) {
     case Status.INVALID_ARGUMENT:
@@ -148,7 +150,7 @@ function nameOfStatus(code: Status, details: string): ErrorName {
     case Status.UNAUTHENTICATED:
       return 'SASL_AUTHENTICATION_FAILED';
     case Status.RESOURCE_EXHAUSTED:
-      // gRPC has no status of its own for a message above the receiver's limit; all implementations say "larger than".
+      // gRPC has no dedicated status for an oversized message, but all implementations say "larger than".
       return /larger than/i.test(details) ? 'MESSAGE_TOO_LARGE' : 'THROTTLING_QUOTA_EXCEEDED';
     case Status.UNIMPLEMENTED:
       return 'UNSUPPORTED_VERSION';
@@ -168,7 +170,9 @@ function nameOfStatus(code: Status, details: string): ErrorName {
   }
 }
 
-/** Well-formed and short: a lone surrogate would make grpc-js throw while it writes the trailers. */
+/**
+ * Truncates the text and makes it well-formed, because a lone surrogate makes grpc-js throw while writing the trailers.
+ */
 function headerText(text: string): string {
   const wellFormed = Buffer.from(text.slice(0, MAX_TEXT), 'utf8').toString('utf8');
   return text.length > MAX_TEXT ? `${wellFormed}…` : wellFormed;
@@ -200,7 +204,7 @@ function decodeDetails(bytes: Buffer): v1.Error | undefined {
       if (error !== undefined) return error;
     }
   } catch {
-    // Details of another program, or damaged ones: the status code still says enough.
+    // The details are malformed or come from another program. The status code is sufficient.
   }
   return undefined;
 }

@@ -1,13 +1,12 @@
-/** How messages pass from role to role in one process: when they arrive, and what they weigh on the way. */
+/** Schedules message delivery between roles in one process, and estimates message sizes. */
 
-/** So many deliveries run before the event loop has its turn. */
+/** The number of deliveries before yielding to the event loop. */
 const RUN = 256;
 const OVERHEAD_BYTES = 64;
 
 /**
- * Runs deliveries in a later microtask, so that no caller is called back inside its own call, and gives
- * the event loop its turn after a run of them: two roles that answer each other at once would
- * otherwise keep timers and sockets waiting for ever.
+ * Runs deliveries in a later microtask, so that no caller is called back inside its own call. It periodically yields to
+ * the event loop, because two roles that respond to each other immediately would otherwise starve timers and sockets.
  */
 export class Courier {
   #left = RUN;
@@ -28,9 +27,9 @@ export class Courier {
 }
 
 /**
- * What a message would roughly weigh on the wire: exact for the byte fields that dominate large
- * messages, a guess for the rest. Roles of one process pay for memory, not for encoding. Includes a constant for the
- * message itself, so that a flood of empty ones has weight too.
+ * Estimates a message's size: exactly for the byte fields that dominate large messages, and roughly for the rest.
+ * Within one process the cost is memory, not encoding. A constant per message ensures that a flood of empty ones counts
+ * too.
  */
 export function estimateBytes(message: unknown): number {
   return OVERHEAD_BYTES + weigh(message);

@@ -1,9 +1,9 @@
 /**
- * The services that roles of this process offer each other under their addresses. A connector that
- * knows the network calls them without a loopback hop and without encoding; everything else, from
- * interceptors to deadlines and the size of messages, is as over gRPC.
+ * The services that roles in this process offer each other, by address. A connector with this network calls them
+ * without loopback traffic or encoding. Everything else, including interceptors, deadlines and message size limits,
+ * works as it does over gRPC.
  *
- * Messages pass by reference: neither side changes one after it was handed over (types.ts, RPC4).
+ * Messages are passed by reference, so neither side may modify one after sending it (types.ts, RPC4).
  */
 import { assert, silentLogger } from '@barnabas/common';
 import type { Logger, Timers } from '@barnabas/common';
@@ -29,11 +29,11 @@ export interface LocalServeOptions {
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   readonly limits?: Partial<Limits> | undefined;
   readonly logger?: Logger | undefined;
-  /** Takes the faults of services registered without a listener of their own. */
+  /** Receives the faults of services that have no fault listener of their own. */
   readonly onFault?: FaultListener | undefined;
-  /** Calls come from clients that this process has authenticated, so that their quotas count here. */
+  /** Calls come from clients that this process has authenticated, so their quotas are enforced here. */
   readonly isForClients?: boolean | undefined;
-  /** Callers keep nothing of the messages that they send. */
+  /** Callers keep no references to the messages that they send. */
   readonly givesMessages?: boolean | undefined;
 }
 
@@ -41,16 +41,16 @@ export class LocalNetwork {
   readonly #endpoints = new Map<string, LocalEndpoint>();
   readonly #courier = new Courier();
 
-  /** `timers`: for the deadlines of calls. */
+  /** `timers` is used for call deadlines. */
   constructor(private readonly timers: Timers = systemTimers) {}
 
-  /** Serves under an address, `host:port` exactly as callers will write it. */
+  /** Serves the services at `host:port`, spelled exactly as callers will spell it. */
   register(address: string, services: readonly ServiceRegistration[], options: LocalServeOptions = {}): void {
     assert(!this.#endpoints.has(address), 'one role serves an address', { address });
     this.#endpoints.set(address, new LocalEndpoint(services, options, this.#courier, this.timers));
   }
 
-  /** Running calls break off with NETWORK_EXCEPTION. */
+  /** Calls in progress fail with NETWORK_EXCEPTION. */
   unregister(address: string): void {
     const endpoint = this.#endpoints.get(address);
     this.#endpoints.delete(address);
@@ -62,7 +62,7 @@ export class LocalNetwork {
   }
 }
 
-/** What one role offers. */
+/** The services of one role. */
 export class LocalEndpoint {
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #limits: Limits;
@@ -113,7 +113,7 @@ export class LocalEndpoint {
     });
   }
 
-  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot even start. */
+  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> {
     const route = this.#admissible(call, request);
     const cancellation = new Cancellation();
@@ -142,7 +142,9 @@ export class LocalEndpoint {
     if (bytes > this.#limits.maxMessageBytes) throw tooLarge(bytes, this.#limits.maxMessageBytes);
   }
 
-  /** Calls `over` when the deadline passes, the caller aborts, or the role goes; until released. */
+  /**
+   * Calls `over` if the deadline passes, the caller aborts or the role stops. Returns a function that ends the watch.
+   */
   #watch(call: OutgoingCall, over: (error: BarnabasError) => void): () => void {
     const onAbort = () => over(cancelledHere());
     const { timeoutMs } = call;

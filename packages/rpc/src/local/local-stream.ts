@@ -1,10 +1,10 @@
 /**
- * A stream between two roles of one process: two ends, each with an inbox of messages by reference.
+ * A stream between two roles in one process. Each end has an inbox of messages, passed by reference.
  *
  * Invariants:
- *   LS1  an inbox is emptied in order, in later microtasks, and not while its reader is paused
- *   LS2  a writer is refused from `writeHighWaterBytes` on and hears of it at half of that
- *   LS3  what was written before an end in good order is delivered before it
+ *   LS1  an inbox is delivered in order, in later microtasks, and not while its reader is paused
+ *   LS2  `write` returns false from `writeHighWaterBytes` on, and the writer gets a drain at half of that
+ *   LS3  messages written before a graceful end are delivered before it
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Cancellation } from '../call-context.js';
@@ -20,7 +20,7 @@ interface Letter {
   readonly bytes: number;
 }
 
-/** What follows the last letter. */
+/** The close event that follows the last message. */
 type Closing = { readonly kind: 'half' } | { readonly kind: 'whole'; readonly error: BarnabasError | undefined };
 
 abstract class LocalEnd extends StreamEnd<unknown, unknown> {
@@ -29,10 +29,10 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   #closing: Closing | undefined;
   #paused = false;
   #emptying = false;
-  /** The other end was refused and waits for a drain. */
+  /** The peer's `write` returned false, and it is waiting for a drain. */
   #owesDrain = false;
   #ended = false;
-  /** Takes no letters any more. */
+  /** The inbox accepts no more messages. */
   #shut = false;
 
   protected constructor(
@@ -72,20 +72,20 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
     this.#emptySoon();
   }
 
-  /** Nothing more is written here. */
+  /** Marks this end as finished writing. */
   protected markEnded(): boolean {
     const first = !this.#ended;
     this.#ended = true;
     return first && !this.over;
   }
 
-  /** Tells this end what comes after its inbox. */
+  /** Queues a close event after this end's inbox. */
   protected announce(closing: Closing): void {
     this.#closing = closing;
     this.#emptySoon();
   }
 
-  /** Takes and delivers nothing more. */
+  /** Stops accepting and delivering messages. */
   protected shut(): void {
     this.mute();
     this.#shut = true;
@@ -93,13 +93,13 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
     this.#inboxBytes = 0;
   }
 
-  /** Ends this end now, whatever its inbox holds. */
+  /** Closes this end immediately, discarding its inbox. */
   protected drop(error: BarnabasError): void {
     this.shut();
     this.courier.post(() => this.finish(error));
   }
 
-  /** What this end does once everything before its closing has been delivered. */
+  /** Called once all messages before the close event have been delivered. */
   protected abstract onClosing(closing: Closing): void;
 
   #accept(letter: Letter): boolean {
@@ -115,7 +115,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
     return !this.#owesDrain;
   }
 
-  /** Ends both ends now. */
+  /** Closes both ends immediately. */
   protected breakBoth(error: BarnabasError): void {
     this.drop(error);
     this.peer.drop(error);
@@ -129,7 +129,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
 
   #empty(): void {
     this.#emptying = false;
-    // Taken out first: a listener may pause, write, or break everything off while it is called.
+    // Detach the inbox first, because a listener may pause, write or abort the stream.
     const letters = this.#inbox;
     this.#inbox = [];
     let delivered = 0;
@@ -189,7 +189,7 @@ class LocalClientEnd extends LocalEnd {
     this.peer.callerLost(callerGone());
   }
 
-  /** The server's status, which comes after what it wrote. */
+  /** Queues the server's status after the messages that it wrote. */
   close(error: BarnabasError | undefined): void {
     this.announce({ kind: 'whole', error });
   }
@@ -251,7 +251,7 @@ class LocalServerEnd extends LocalEnd {
     this.drop(error);
   }
 
-  /** The client has everything up to and including the status. */
+  /** Called when the client has received everything, including the status. */
   delivered(error: BarnabasError | undefined): void {
     this.courier.post(() => this.finish(error));
   }
@@ -269,7 +269,7 @@ class LocalServerEnd extends LocalEnd {
 export interface LocalPair {
   readonly client: StreamEnd<unknown, unknown>;
   readonly server: StreamEnd<unknown, unknown>;
-  /** Ends both ends at once: the deadline has passed, or the role at the other end is gone. */
+  /** Closes both ends immediately, because the deadline has passed or the serving role has stopped. */
   sever(error: BarnabasError): void;
 }
 
