@@ -7,12 +7,12 @@ export interface CleanupLogsOptions {
   readonly driver: Pick<ReplicaDriver, 'partitions' | 'openedLog' | 'openLog' | 'logStartMoved'>;
   readonly logs: Pick<LogManager, 'storedLogs'>;
   readonly clock: Clock;
-  /** transaction.max.timeout.ms: a transaction that stays open for longer does not end by itself. */
+  /** transaction.max.timeout.ms. A transaction that stays open for longer is hanging and will not end by itself. */
   readonly maxTransactionMs: number;
 }
 
 export class CleanupLogs {
-  /** Since when the last stable offset has stayed below the high watermark at the same offset. */
+  /** The offset at which the last stable offset is stuck below the high watermark, and since when. */
   readonly #held = new WeakMap<ReplicaPartition, { readonly offset: number; readonly sinceMs: number }>();
 
   constructor(private readonly options: CleanupLogsOptions) {}
@@ -21,7 +21,7 @@ export class CleanupLogs {
     return this.options.driver.partitions();
   }
 
-  /** The wanted replicas whose logs are open, or are on disk and can be opened: unused records expire too. */
+  /** The matching replicas whose logs are open or can be opened from disk. Records in idle logs expire too. */
   async select(isWanted: (partition: ReplicaPartition) => boolean): Promise<ReplicaPartition[]> {
     const wanted = [...this.partitions()].filter(isWanted);
     const isClosed = (one: ReplicaPartition): boolean => one.log.kind === 'closed' && one.refusal() === undefined;
@@ -41,7 +41,7 @@ export class CleanupLogs {
     return this.options.driver.openLog(partition);
   }
 
-  /** Tells the replica where its log starts now. */
+  /** Reports the log's current start offset to the replica. */
   reportLogStart(partition: ReplicaPartition, log: PartitionLog): void {
     if (this.opened(partition) === log) this.options.driver.logStartMoved(partition, log.logStartOffset);
   }

@@ -16,11 +16,11 @@ export interface LogCleanerOptions extends TaskEnvironment {
   readonly configs: Pick<TopicConfigs, 'logConfig'>;
   readonly intervalMs: number;
   readonly maxBytesPerSecond: number;
-  /** Size of the map of keys. A log with more keys takes several passes. */
+  /** Size of the key map. A log with more keys takes several passes. */
   readonly maxMapBytes: number;
 }
 
-/** Slots for each offset, so that the map is not full even if every record has its own key. */
+/** Map slots per offset, so that the map does not fill up even if every record has a distinct key. */
 const MAP_SLACK = 1.5;
 /** The share of maxMapBytes for a job that starts while a long one is still running. */
 const SIDE_MAP_SHARE = 1 / 8;
@@ -100,8 +100,8 @@ export class LogCleaner {
 }
 
 /**
- * A tombstone waits for the followers that are fetching now. A follower that is away does not hold it back, and copies
- * the log again if it has missed one (docs/protocols/replication.md, R9).
+ * Tombstones are retained for the followers that are currently fetching. A disconnected follower does not hold them
+ * back, and copies the log again if it has missed one (docs/protocols/replication.md, R9).
  */
 function followersEndOffset({ leading }: ReplicaPartition): number {
   let lowest = Infinity;

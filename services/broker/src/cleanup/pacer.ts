@@ -3,7 +3,7 @@ import { deferred } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 
 export class Pacer {
-  /** When everything taken so far has been paid for. */
+  /** The time at which the rate limit has covered all bytes taken so far. */
   #freeAtMs = 0;
   readonly #wakers = new Set<() => void>();
   #isOver = false;
@@ -13,7 +13,7 @@ export class Pacer {
     private readonly environment: { readonly clock: Clock; readonly timers: Timers },
   ) {}
 
-  /** Waits until the bytes taken before have been paid for. Always yields to the event loop. */
+  /** Waits until the rate limit has covered the bytes taken earlier. Always yields to the event loop. */
   async take(bytes: number): Promise<void> {
     if (this.#isOver) return;
     const now = this.environment.clock.monotonic();

@@ -47,7 +47,7 @@ export interface Stall {
 }
 
 const SLICE_MS = 1_000;
-/** Bounds memory: a job holds a map of keys, or a segment. */
+/** Bounds memory, since each job holds a key map or a segment. */
 const MAX_RUNNING = 4;
 /** A task is stalled for a partition after this many failures in a row, or this long without progress in one job. */
 const STALL_FAILURES = 3;

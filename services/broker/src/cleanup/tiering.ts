@@ -1,10 +1,10 @@
 /**
- * Moves older segments of topics with remote.storage.enable to the remote store, every remote.log.manager.task.interval.ms.
- * Leaders copy committed segments and delete expired objects. Every replica applies local.retention.ms and
- * local.retention.bytes to its own disk.
+ * Tiered storage. Every remote.log.manager.task.interval.ms, moves older segments of topics with remote.storage.enable
+ * to remote storage. Leaders copy committed segments and delete expired objects. Every replica applies
+ * local.retention.ms and local.retention.bytes to its own disk.
  *
- * After tiered storage is switched off, objects expire with retention, or at once with remote.log.delete.on.disable. The
- * objects of a deleted topic are removed. @barnabas/log, tier/, decides what may be copied and dropped.
+ * After tiered storage is disabled, objects expire with retention, or immediately with remote.log.delete.on.disable.
+ * The objects of a deleted topic are removed. @barnabas/log (tier/) decides what may be copied and dropped.
  */
 import type { Metrics } from '@barnabas/common';
 import type { LogTier, PartitionLog, RemoteStore, TopicPartition } from '@barnabas/log';
@@ -30,13 +30,14 @@ export interface TieringOptions extends TaskEnvironment {
 }
 
 /**
- * copy      segments are copied, and leave the disk
- * keep      nothing is copied; existing objects expire with retention
- * give-up   records that are only in the remote store are deleted, and then all objects
+ * The tiering mode of a partition:
+ *   copy      segments are copied, then removed from the local disk
+ *   keep      nothing is copied; existing objects expire with retention
+ *   give-up   records that are only in remote storage are deleted, and then all objects
  */
 type Mode = 'copy' | 'keep' | 'give-up';
 
-/** After this many bytes a partition with a backlog lets the others go first. */
+/** After copying this many bytes, a partition with a backlog yields to the others. */
 const TURN_BYTES = 64 * 1024 * 1024;
 
 export class Tiering {
@@ -70,7 +71,7 @@ export class Tiering {
     );
   }
 
-  /** Does not wait for requests to the remote store. */
+  /** Does not wait for requests to remote storage. */
   stop(): void {
     this.#pacer.stop();
     void this.task.stop();
@@ -83,7 +84,7 @@ export class Tiering {
       partitions.forEach(({ replicas }, partition) => {
         if (!replicas.includes(this.options.nodeId)) return;
         const log = { topic, topicId, partition };
-        // Again in the next run: an upload may be in flight.
+        // Repeat the deletion in the next run, because an upload may be in flight.
         this.#deleted.add(log);
         this.#removeObjects(log);
       });
@@ -150,7 +151,7 @@ export class Tiering {
     try {
       if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: TURN_BYTES, pace });
     } finally {
-      // Also if uploads fail: what is in the remote store already can still leave the disk, or expire.
+      // Run even if uploads fail: segments already in remote storage can still be removed locally, or expire.
       const dropped = await tier.applyLocalRetention({ now: clock.now(), highWatermark: partition.highWatermark });
       if (dropped.droppedSegments > 0) {
         logger.debug('Local retention removed segments', { topic, partition: partition.partition, ...dropped });
@@ -165,7 +166,7 @@ export class Tiering {
   /** Any topic may have been tiered before this broker started, so each led partition is listed once. */
   async #expire(partition: ReplicaPartition, tier: LogTier, remote: Remote): Promise<void> {
     if (!tier.isUsed) {
-      // A failure is no stall for a topic that may never have been tiered. It counts in barnabas_remote_errors_total.
+      // The topic may never have been tiered, so a failure is not a stall. barnabas_remote_errors_total counts it.
       const objects = await remote.segments(partition).catch(() => undefined);
       if (objects?.length === 0) this.#withoutObjects.add(partition);
       if (objects === undefined || objects.length === 0) return;
@@ -173,7 +174,7 @@ export class Tiering {
     await tier.deleteExpired();
   }
 
-  /** Replicas keep different amounts on their disks. The log starts where all of them have it. */
+  /** Replicas keep different amounts of local data, so start the log at an offset that all of them have. */
   async #giveUp(partition: ReplicaPartition, log: PartitionLog, tier: LogTier, remote: Remote): Promise<void> {
     const followers = [...(partition.leading?.followers() ?? [])].map(({ logStartOffset }) => logStartOffset);
     const start = Math.max(tier.localStartOffset, Math.min(partition.highWatermark, Math.max(...followers)));

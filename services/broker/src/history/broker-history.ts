@@ -1,8 +1,8 @@
 /**
- * What this broker has measured of itself in the last six hours: its part of HistoryService/DescribeHistory. Traffic is
- * counted as it passes, disks and groups are looked at by history-sampler.ts.
+ * This broker's own measurements over the last six hours, for HistoryService/DescribeHistory. Traffic is counted as it
+ * occurs, and history-sampler.ts samples disks and groups.
  *
- * Memory: 0.3 MB for the broker and its disks, 12 KB for each topic and each group, of which 1,000 are kept.
+ * Memory use: 0.3 MB for the broker and its disks, plus 12 KB per topic and per group, for up to 1,000 of each.
  */
 import type { Clock } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
@@ -15,7 +15,7 @@ const HOURS_MS = 6 * 3_600_000;
 const MAX_NAMES = 1_000;
 const MAX_DISKS = 100;
 const TRAFFIC = ['records_in', 'bytes_in', 'records_out', 'bytes_out'];
-/** The name of the broker as a whole. */
+/** The series name for the broker's totals. */
 const BROKER = '';
 
 const every = (intervalMs: number) => ({ intervalMs, intervals: HOURS_MS / intervalMs });

@@ -1,4 +1,4 @@
-/** Looks at the disks and the groups of this broker every half minute, for its history. */
+/** Samples this broker's disks and groups every 30 seconds for its history. */
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
@@ -11,14 +11,14 @@ export interface HistorySamplerOptions {
   readonly directories: readonly string[];
   readonly logs: Pick<LogManager, 'diskNow'>;
   readonly groups: Pick<GroupCoordinator, 'runners'>;
-  /** The way to the leaders, who know the ends of logs. */
+  /** Routes requests for log end offsets to the leaders. */
   readonly router: ClusterRouter | undefined;
   readonly clock: Pick<Clock, 'now'>;
   readonly timers: Timers;
 }
 
 const INTERVAL_MS = 30_000;
-/** Soon after the start there is something to look at: pauses grow from this one on. */
+/** The first sample is taken soon after startup, and the interval grows from there. */
 const FIRST_MS = 2_000;
 
 export class HistorySampler {
@@ -43,12 +43,12 @@ export class HistorySampler {
       const disk = logs.diskNow?.(directory);
       if (disk !== undefined) history.diskSeen(directory, disk.totalBytes - disk.usableBytes, disk.totalBytes);
     }
-    // A cluster whose leaders do not answer has gaps in its history.
+    // Unresponsive leaders leave gaps in the history.
     void this.#sampleGroups()
       .catch(() => undefined)
       .then(() => {
         this.#pauseMs *= 2;
-        // One look in each interval of the history, or it would have gaps.
+        // Align to the history's intervals, so that each one gets a sample.
         if (this.#pauseMs >= INTERVAL_MS) this.#pauseMs = INTERVAL_MS - (clock.now() % INTERVAL_MS);
         if (!this.#isStopped) this.#timer = timers.after(this.#pauseMs, this.#sample);
       });

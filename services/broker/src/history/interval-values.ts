@@ -1,18 +1,19 @@
 /**
- * Values by name and interval of time, for the last hours: a ring of numbers for each name.
+ * Time series for the last few hours, stored as one ring buffer of intervals per name.
  *
- * Owns: what is kept, and for how long. Takes the time from outside.
+ * Owns: what is retained, and for how long. The caller supplies the time.
  *
- * Invariant: memory is bounded by maxNames * metrics * intervals numbers. Of more names those stay that had a value last.
+ * Invariant: memory is bounded by maxNames * metrics * intervals numbers. Beyond maxNames, the least recently updated
+ * names are evicted.
  */
 
 export interface IntervalOptions {
   readonly metrics: readonly string[];
   readonly intervalMs: number;
-  /** So many are kept, the one under way included. */
+  /** Number of intervals retained, including the current one. */
   readonly intervals: number;
   readonly maxNames: number;
-  /** Of an interval in which a name had no value: 0 for what is counted, NaN for what is looked at. */
+  /** The value of an interval with no data: 0 for counters, NaN for sampled values. */
   readonly empty: number;
 }
 
@@ -35,10 +36,10 @@ interface Ring {
 }
 
 export class IntervalValues {
-  /** The one that had no value for the longest time first. */
+  /** Ordered from least to most recently updated. */
   readonly #rings = new Map<string, Ring>();
   readonly #first: number;
-  /** The newest interval seen: a clock that is set back changes nothing that is over. */
+  /** The latest interval seen, so that a clock moving backward cannot change past intervals. */
   #now: number;
 
   constructor(
@@ -48,7 +49,7 @@ export class IntervalValues {
     this.#first = this.#now = Math.floor(nowMs / options.intervalMs);
   }
 
-  /** `amounts` are those of the metrics, in their order. */
+  /** `amounts` has one value per metric, in order. */
   add(name: string, nowMs: number, amounts: readonly number[]): void {
     const ring = this.#at(name, nowMs);
     const at = this.#placeOf(ring.last);
@@ -63,7 +64,7 @@ export class IntervalValues {
     ring.values.set(values, this.#placeOf(ring.last));
   }
 
-  /** Of all names, if none are given; those that are given have a series even if they never had a value. */
+  /** Reads all series if `names` is empty. A requested name gets a series even if it never had a value. */
   read(names: readonly string[], sinceMs: number, nowMs: number): IntervalHistory {
     const { metrics, intervalMs, intervals } = this.options;
     this.#moveTo(nowMs);
@@ -96,7 +97,7 @@ export class IntervalValues {
     this.#now = Math.max(this.#now, Math.floor(nowMs / this.options.intervalMs));
   }
 
-  /** The ring of a name, with its newest interval at the present one. */
+  /** Returns a name's ring buffer, advanced to the current interval. */
   #at(name: string, nowMs: number): Ring {
     this.#moveTo(nowMs);
     const known = this.#rings.get(name);

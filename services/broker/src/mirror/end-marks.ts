@@ -1,9 +1,9 @@
 /**
- * Where a source's log ended, and when: tells since when a mirror lacks records. Pure.
+ * Records the source's log end offsets over time, to measure a mirror's time lag. Pure.
  *
- * A mark is a question's time and the end that was answered. What the source took before the question is below that end.
- * So a mirror that reaches to the end has everything that the source had when the question left, however long the answer
- * was on its way and whatever has happened to the line since.
+ * A mark is the send time of a request and the end offset in its response. Everything that the source accepted before
+ * the request is below that offset. A mirror that has reached the offset therefore has all records that the source had
+ * at the send time, regardless of the response's latency or of later connection problems.
  */
 
 interface Mark {
@@ -15,14 +15,14 @@ const MOST_MARKS = 128;
 
 export class EndMarks {
   #marks: Mark[] = [];
-  /** Milliseconds between two marks, except before the newest. Grows with how far the mirror is behind. */
+  /** Minimum milliseconds between marks, except before the newest. Grows with the mirror's lag. */
   #gapMs = 0;
 
-  /** `askedAt`: monotonic milliseconds, never before those of the mark before. */
+  /** `askedAt` is in monotonic milliseconds and must not precede the previous mark. */
   heard(askedAt: number, endOffset: number, logEndOffset: number): void {
     this.#forgetReached(logEndOffset);
     const [before, last] = this.#marks.slice(-2);
-    // Where the source has taken nothing, the later question says more.
+    // If the end offset is unchanged, the later mark supersedes the earlier one.
     const isSame = this.#marks.at(-1)?.endOffset === endOffset;
     const isClose = before !== undefined && last !== undefined && last.askedAt - before.askedAt < this.#gapMs;
     if (isSame || isClose) this.#marks.pop();
@@ -32,12 +32,12 @@ export class EndMarks {
     this.#gapMs = (askedAt - (this.#marks[0]?.askedAt ?? 0)) / (MOST_MARKS / 2);
   }
 
-  /** Until when a log that ends there has everything; undefined if nothing tells. */
+  /** The time up to which a log with this end offset is complete, or undefined if unknown. */
   completeUntil(logEndOffset: number): number | undefined {
     return this.#marks.findLast(({ endOffset }) => endOffset <= logEndOffset)?.askedAt;
   }
 
-  /** All but the last of them. */
+  /** Drops the marks that the mirror has reached, except the latest of them. */
   #forgetReached(logEndOffset: number): void {
     const reached = this.#marks.findLastIndex(({ endOffset }) => endOffset <= logEndOffset);
     if (reached > 0) this.#marks = this.#marks.slice(reached);

@@ -1,11 +1,11 @@
-/** What is common to groups and share groups that follow those of the source. */
+/** Helpers shared by the synchronization of consumer groups and share groups from the source cluster. */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 
-/** Groups that are asked about at once. */
+/** Number of groups that are synchronized concurrently. */
 const AT_ONCE = 20;
 
-/** Returns what keeps groups from being followed; one that fails keeps back no other. */
+/** Synchronizes each group and returns the failures. One failing group does not block the others. */
 export async function followEach(
   what: string,
   groupIds: readonly string[],
@@ -35,20 +35,21 @@ export function hasMembersHere(): BarnabasError {
 }
 
 /**
- * What was missing at the source at two looks, one after the other, has been deleted there. Once is not enough: when a
- * topic is deleted, its offsets go before the next look shows it, and the mirror is to stay as it is.
+ * Treats an item as deleted at the source once it is missing in two consecutive refreshes. One is not enough: when a
+ * topic is deleted, its offsets disappear before the next refresh shows the deletion, and the mirror must stay
+ * unchanged.
  */
 export class MissingTwice {
   #before = new Set<string>();
   #now = new Set<string>();
 
-  /** Another look begins. */
+  /** Starts a new refresh. */
   begin(): void {
     this.#before = this.#now;
     this.#now = new Set();
   }
 
-  /** It is missing at this look. */
+  /** Records the item as missing in this refresh, and returns whether it was also missing in the previous one. */
   isDeleted(key: string): boolean {
     this.#now.add(key);
     return this.#before.has(key);

@@ -1,6 +1,6 @@
 /**
- * Access rules that follow those of the source: all that name a mirrored topic in full are made equal to its. Rules for
- * the beginnings of names, for all topics, for groups and for the cluster are each cluster's own.
+ * Computes the ACL changes that synchronize this cluster with the source. Only literal ACLs on mirrored topics are
+ * copied. Prefixed, wildcard, group and cluster ACLs stay local to each cluster.
  */
 import { parseRule, ruleKey } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
@@ -11,7 +11,7 @@ export function ruleChanges(
   ours: ReadonlyMap<string, string>,
   pairs: readonly MirroredTopic[],
 ): v1.AlterConfigOp[] {
-  // A cluster without rules has no say in who may do what.
+  // A source with no ACLs at all does not change the local ones.
   if (theirs.length === 0) return [];
   const names = new Map(pairs.map(({ source, mirror }) => [source.name, mirror.name]));
   const mirrors = new Set(names.values());

@@ -1,18 +1,18 @@
 /**
- * Producer ids in mirrors. Two clusters hand out the same ids to different producers. In a mirror, those of the source
- * stand under other ids, so that after a promotion no new producer is taken for an old one, whose sequences the
- * partition remembers: its batches would be acknowledged as duplicates and not be written.
+ * Maps producer ids in mirrors. Two clusters assign the same ids to different producers, so the source's ids are
+ * remapped in a mirror. Otherwise, after a promotion, a new producer could be mistaken for an old one whose sequence
+ * numbers the partition remembers, and its batches would be acknowledged as duplicates without being written.
  *
- * Twenty bits above the 32 that clusters count in differ by both clusters' ids. Mapped from A to B and back, an id is
- * what it was, so that markers which B wrote end transactions that A began; and it does not matter over which
- * clusters it came from A to C.
+ * Clusters allocate ids in the low 32 bits. The 20 bits above them are XORed with hashes of both cluster ids. Mapping
+ * an id from A to B and back restores it, so markers written by B end transactions begun on A. The result of mapping
+ * from A to C does not depend on the clusters in between.
  */
 import { BarnabasError, crc32c, setProducerState, validateBatch } from '@barnabas/protocol';
 
 const LOW = 2 ** 32;
 const BITS = 0xf_ffff;
 
-/** What ids differ by between two clusters. INVALID_REQUEST for the one pair in a million that cannot be told apart. */
+/** The XOR mask between two clusters. Throws INVALID_REQUEST for the one pair in a million whose hashes collide. */
 export function producerNamespace(sourceClusterId: string, clusterId: string): number {
   const difference = hash(sourceClusterId) ^ hash(clusterId);
   if (difference !== 0) return difference;
@@ -29,8 +29,8 @@ export function mappedProducerId(producerId: number, namespace: number): number 
 }
 
 /**
- * Gives all batches of the buffer the producer ids that they have in the mirror, in place. Throws CORRUPT_MESSAGE for a
- * damaged batch: with the ids its checksum is made again, and would vouch for the damage.
+ * Remaps the producer ids of all batches in the buffer, in place. Throws CORRUPT_MESSAGE for a corrupt batch, because
+ * remapping recomputes the checksum and would hide the corruption.
  */
 export function mapProducers(batches: Buffer, namespace: number): void {
   for (let at = 0; at < batches.length; ) {

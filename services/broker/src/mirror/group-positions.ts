@@ -1,11 +1,11 @@
 /**
- * Keeps committed offsets of the source's groups here as they are there: changed where they change, and deleted where
- * they are deleted. They are marked as copies, so they do not expire here while the source keeps them, however long the
- * group is quiet. What is here is compared with the source at each look, so nothing rests on what this has done before.
+ * Synchronizes the committed offsets of the source's groups to this cluster, including updates and deletions. The
+ * offsets are marked as mirrored, so they do not expire while the source keeps them, however long the group is idle.
+ * Each refresh compares the local offsets with the source's, so it does not depend on earlier refreshes.
  *
- * A group that has members here is left alone, and named: after a crash, members of the past count until their session
- * ends. Where a mirror ends below what a group has read at the source, the end of the mirror is committed for now: the
- * group has read all that there is, and after a failover must not begin behind records that it never saw.
+ * A group that has local members is skipped and reported. After a crash, former members count until their sessions
+ * expire. If a mirror ends below a group's source offset, the mirror's end offset is committed for now: the group has
+ * read everything available, and after a failover it must not skip records that it never saw.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Admin, FetchedOffset, OffsetToCommit } from '@barnabas/client';
@@ -19,7 +19,7 @@ type OwnAdmin = Pick<
   'listGroups' | 'listGroupOffsets' | 'listOffsets' | 'alterGroupOffsets' | 'deleteGroupOffsets'
 >;
 
-/** A committed offset that is to stand here. */
+/** An offset to commit in this cluster. */
 interface Wanted {
   readonly mirror: TopicImage;
   readonly partition: number;
@@ -36,7 +36,7 @@ export class GroupPositions {
     private readonly image: () => MetadataImage,
   ) {}
 
-  /** Returns what keeps groups from being followed; the others are. */
+  /** Synchronizes the groups, and returns the failures of those that could not be synchronized. */
   async follow(pairs: readonly MirroredTopic[], isFollowed: (groupId: string) => boolean): Promise<readonly string[]> {
     if (pairs.length === 0) return [];
     this.#missing.begin();
@@ -53,7 +53,7 @@ export class GroupPositions {
     const copies = (await this.admin.listGroupOffsets(groupId)).filter(
       ({ topicId, mirrored }) => mirrored === true && ids.has(topicId),
     );
-    // A group that is not listed may be hidden from the link, which only a question about the group itself shows.
+    // An unlisted group may only be hidden from the link. A request for the group itself reveals that.
     if (!isListed && copies.length === 0) return;
     const mirrors = new Map(pairs.map(({ source, mirror }) => [source.topicId, mirror]));
     const wanted = (await this.source.admin.listGroupOffsets(groupId)).flatMap(
@@ -81,7 +81,7 @@ export class GroupPositions {
     const ends = await this.admin.listOffsets(
       changed.map(({ mirror, partition }) => ({ topic: mirror.name, partition, spec: 'latest' as const })),
     );
-    // Once promoted, a topic's offsets are committed by its own readers: an answer that was long on its way is too late.
+    // Recheck for promotion after the wait. A promoted topic's offsets are committed by its own consumers.
     const { topics } = this.image();
     const due = changed
       .map((one, index) => ({ ...one, offset: Math.min(one.offset, ends[index]?.offset ?? one.offset) }))
@@ -105,13 +105,13 @@ export class GroupPositions {
     try {
       await this.admin.deleteGroupOffsets(groupId, due);
     } catch (error) {
-      // It has members here: it is this cluster's own now.
+      // The group has local members, so it now belongs to this cluster.
       if (!(error instanceof BarnabasError) || error.errorName !== 'GROUP_SUBSCRIBED_TO_TOPIC') throw error;
     }
   }
 }
 
-/** Leader epochs of the source mean nothing here. */
+/** Omits the source's leader epoch, which is meaningless in this cluster. */
 function toCommit({ mirror, partition, offset, metadata }: Wanted): OffsetToCommit {
   return { topic: mirror.name, partition, offset, metadata, mirrored: true };
 }

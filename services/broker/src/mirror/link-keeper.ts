@@ -1,10 +1,10 @@
 /**
- * What one broker does for a link as a whole: looks at the other cluster again and again, and makes this one follow in
- * topics, partition counts, settings, access rules, committed offsets and states of share groups. All of it may be done twice, so that two brokers
- * which both believe to be the coordinator for a while do no harm.
+ * The coordinator of one link. It periodically polls the source cluster and synchronizes topics, partition counts,
+ * topic configuration, ACLs, committed offsets and share group state. Every step is idempotent, so it is harmless if
+ * two brokers briefly both act as the coordinator.
  *
- * A topic that is here already and is no mirror is left alone, and the link's problems name it. Mirrors of this cluster's
- * own topics are not mirrored back. Protocol: docs/protocols/mirroring.md, section 5.
+ * An existing local topic that is not a mirror is skipped, and reported in the link's problems. Mirrors of this
+ * cluster's own topics are not mirrored back. Protocol: docs/protocols/mirroring.md, section 5.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
@@ -29,7 +29,7 @@ export interface LinkKeeperParts {
   readonly clusterId: string;
   readonly image: () => MetadataImage;
   readonly controller: MirrorController;
-  /** Of this cluster. */
+  /** The admin client for the local cluster. */
   readonly admin: Admin;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -37,7 +37,7 @@ export interface LinkKeeperParts {
   readonly onFault: (fault: Error) => void;
 }
 
-/** Settings that say something about the brokers of one cluster. */
+/** Settings that refer to one cluster's brokers, and are therefore not copied. */
 const OWN_SETTINGS = new Set(['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']);
 const MOST_PROBLEMS = 20;
 
@@ -49,7 +49,7 @@ export class LinkKeeper {
   #timer: Timer | undefined;
   #isStopped = false;
   #problems: readonly string[] = ['the other cluster has not answered yet'];
-  /** When the look began whose committed offsets are all here. */
+  /** Start time of the last refresh that synchronized all committed offsets. */
   #commitsAsOf: number | undefined;
 
   constructor(parts: LinkKeeperParts) {
@@ -103,7 +103,7 @@ export class LinkKeeper {
     const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
     const wanted = topics.filter(({ name }) => isWanted(name));
     const theirs = new Map(mirrors.topics.map((one) => [one.topicId, one]));
-    // What one of them cannot do, a missing right for example, keeps the others from nothing.
+    // A failure in one step, such as a missing permission, does not block the others.
     await this.#attempt(problems, () => this.#createMissing(wanted, theirs, problems));
     this.#noteGone(topics, problems);
     await this.#attempt(problems, () => this.#addPartitions(topics, problems));
@@ -131,7 +131,7 @@ export class LinkKeeper {
     }
   }
 
-  /** What is a mirror at this moment: while the source was asked, it may have been promoted. */
+  /** Pairs source topics with the current mirrors. A topic may have been promoted while the source was queried. */
   #pairs(topics: readonly TopicDescription[]): readonly MirroredTopic[] {
     const byId = new Map(topics.map((topic) => [topic.topicId, topic]));
     return this.#mirrors().flatMap((mirror) => {
@@ -166,7 +166,7 @@ export class LinkKeeper {
     for (const { name, topicId, partitions } of wanted) {
       const here = `${config['topic.prefix']}${name}`;
       const clusters = [...pathOf(theirs.get(topicId)), this.source.knownClusterId];
-      // Its records come from here: it would go round in a circle.
+      // The topic's records originate in this cluster, so mirroring it would create a cycle.
       if (clusters.includes(this.#parts.clusterId)) continue;
       const existing = image.topics.named(here);
       if (existing !== undefined) {
@@ -225,14 +225,14 @@ export class LinkKeeper {
   }
 }
 
-/** What matches one pattern and not the other; an empty one matches nothing. */
+/** Matches names that fit `include` but not `exclude`. An empty pattern matches nothing. */
 function chosen(include: string, exclude: string): (name: string) => boolean {
   const wanted = new TopicPattern(include);
   const unwanted = exclude === '' ? undefined : new TopicPattern(exclude);
   return (name) => wanted.matches(name) && unwanted?.matches(name) !== true;
 }
 
-/** Through which clusters the records of a topic come to its own; a promoted mirror has records of its own. */
+/** The clusters through which a topic's records have been mirrored. Empty for a promoted mirror, which has its own. */
 function pathOf(mirror: MirrorTopicDescription | undefined): readonly string[] {
   return mirror === undefined || mirror.state === 'promoted' ? [] : mirror.clusters;
 }
@@ -255,7 +255,7 @@ function note(
   for (const { name, error } of results) {
     if (error === undefined) continue;
     const refusal = errorFromProto(error);
-    // Another broker did it meanwhile.
+    // Another broker has created the topic in the meantime.
     if (refusal.errorName !== 'TOPIC_ALREADY_EXISTS') problems.push(`${name}: ${refusal.message}`);
   }
 }

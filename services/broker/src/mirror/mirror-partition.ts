@@ -1,16 +1,16 @@
 /**
- * The leader of a mirror partition follows its source: fetches whole batches from where its log ends and appends them at
- * their offsets. Lives for one leader epoch.
+ * Replicates one mirror partition from its source, on the partition's leader. It fetches whole batches from the local
+ * log end and appends them at their source offsets. An instance lasts for one leader epoch.
  *
- *   finding    which topic, and where the logs part, if this one has records of its own
- *   fetching   batches come, are appended in their order, and count against the link's window until they are stable
- *   pausing    after a failure, which `progress` tells
+ *   finding    resolving the source topic and, if this log has its own records, where the logs diverge
+ *   fetching   batches are appended in order, and count against the link's window until they are stable
+ *   pausing    backing off after a failure, which `progress` reports
  *
  * Invariants:
- *   MIR1  a batch stands at the offset that it has in the source, with the same records
- *   MIR2  the metadata log knows a leader epoch of the source before a batch of it is appended: a successor can tell the
- *         source which log it has
- *   MIR3  records go only where the source says that it has others; then a new leader epoch begins, and this object ends
+ *   MIR1  a batch has the same offset and records as in the source
+ *   MIR2  a source leader epoch is recorded in the metadata log before any of its batches is appended, so that a
+ *         successor can tell the source which log it has
+ *   MIR3  records are truncated only if the source reports a divergence; a new leader epoch then replaces this object
  * Protocol: docs/protocols/mirroring.md.
  */
 import { InvariantError, growingPauseMs } from '@barnabas/common';
@@ -29,7 +29,7 @@ import type { Continuation } from './source-batches.js';
 import type { SourceCluster } from './source-cluster.js';
 import { promotedMirrorOf } from './ways-back.js';
 
-/** What its successors must know; resolves when it is committed. */
+/** Stores the state that later leaders need with the controller. Resolves once it is committed. */
 export type TellController = (
   learned: Pick<
     internal.AlterMirrorPartitionRequest,
@@ -40,7 +40,7 @@ export type TellController = (
 export interface MirrorPartitionParts {
   readonly partition: ReplicaPartition;
   readonly mirror: MirrorTopicImage;
-  /** As the metadata log has them; undefined where nothing was ever told. */
+  /** The source epochs in the metadata log, or undefined if none were ever recorded. */
   readonly sourceEpochs: readonly SourceEpochImage[] | undefined;
   readonly source: SourceCluster;
   readonly clusterId: string;
@@ -56,10 +56,10 @@ export interface MirrorPartitionParts {
 const PAUSE = { minMs: 100, maxMs: 10_000 };
 const APPEND_TIMEOUT_MS = 30_000;
 const FIND_TOPIC_MS = 10_000;
-/** More are never needed: one is enough where the source has had no unclean election. */
+/** More are never needed. One is enough unless the source has had an unclean election. */
 const EPOCHS_KEPT = 32;
 
-/** One subscription, from its beginning to its failure. */
+/** One subscription, from its start until it fails. */
 interface Attempt {
   readonly log: PartitionLog;
   readonly namespace: number;
@@ -75,7 +75,7 @@ export class MirrorPartition {
   #isStopped = false;
   #attempts = 0;
   #subscription: FetchSubscription | undefined;
-  /** Ends what is under way. */
+  /** Aborts the operation in progress. */
   #interrupt: (error: BarnabasError) => void = () => {};
   #unlisten: () => void = () => {};
   #timer: Timer | undefined;
@@ -85,7 +85,7 @@ export class MirrorPartition {
   readonly #sourceEnds = new EndMarks();
   readonly #beganAt: number;
   #unfollowEnds: (() => void) | undefined;
-  /** Ends a pause that the link's rate asks for. */
+  /** Cancels a wait imposed by the link's throttle. */
   #endPause: () => void = () => {};
   #isMovingStart = false;
 
@@ -119,12 +119,12 @@ export class MirrorPartition {
     return { sourceEndOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
   }
 
-  /** How long it has lacked records, as far as this leader knows. */
+  /** How long the mirror has been behind its source, as far as this leader knows. */
   get behindMs(): number {
     return this.#lagMs ?? Math.round(this.#parts.clock.monotonic() - this.#beganAt);
   }
 
-  /** What the source took longer ago is here; undefined where this leader has never known that of any time. */
+  /** All source records older than this have been mirrored. Undefined until this leader can establish such a time. */
   get #lagMs(): number | undefined {
     const { partition, clock } = this.#parts;
     const completeUntil = this.#sourceEnds.completeUntil(partition.logEndOffset);
@@ -159,7 +159,7 @@ export class MirrorPartition {
     this.#timer = timers.after(growingPauseMs(PAUSE, ++this.#attempts), () => this.#begin());
   }
 
-  /** Ends only by a failure, or when this is stopped. */
+  /** Runs until it fails or is stopped. */
   async #follow(): Promise<void> {
     const { partition, driver, clusterId, mirror } = this.#parts;
     const log = await driver.openLog(partition);
@@ -218,7 +218,7 @@ export class MirrorPartition {
             });
         },
         onError: (error) => {
-          // What came before it is appended first: it says where the logs part.
+          // Append the data received before the error first, because it determines where the logs diverge.
           void line.then(() => (attempt.isOver ? undefined : this.#ended(log, error))).catch(fail);
         },
       });
@@ -237,7 +237,7 @@ export class MirrorPartition {
     this.#error = undefined;
     const { batches, epochs } = this.#continuation(log, data);
     if (epochs.length > 0) await this.#learnEpochs([...this.#epochs, ...epochs]);
-    // The next attempt would fetch the same again: two would append it.
+    // Once this attempt is over, the next one refetches the data. Appending it here would duplicate it.
     if (attempt.isOver || batches.length === 0) {
       data.release();
     } else {
@@ -253,7 +253,7 @@ export class MirrorPartition {
     this.#followLogStart(log);
   }
 
-  /** As long as the link's rate asks for. */
+  /** Waits as long as the link's throttle requires. */
   async #pauseFor(bytes: number): Promise<void> {
     const { bucket } = this.source;
     bucket.take(bytes);
@@ -271,15 +271,15 @@ export class MirrorPartition {
   #continuation(log: PartitionLog, { batches, nextOffset, highWatermark }: FetchedData): Continuation {
     const { logEndOffset } = log;
     const sent = continuationOf(batches, logEndOffset, this.#lastEpoch);
-    // Nothing will come for these offsets: the source has deleted all that it had.
+    // These offsets will never arrive, because the source has deleted all of its records.
     const isEmpty = batches.length === 0 && nextOffset === highWatermark && nextOffset > logEndOffset;
     const all = isEmpty ? { ...sent, batches: fillers(logEndOffset, nextOffset), endOffset: nextOffset } : sent;
-    // Otherwise a successor would take what is appended for records of this cluster's own.
+    // Record a placeholder epoch. Otherwise a successor would mistake these batches for local records.
     const isUnknown = all.batches.length > 0 && this.#epochs.length + all.epochs.length === 0;
     return isUnknown ? { ...all, epochs: [UNKNOWN_EPOCH] } : all;
   }
 
-  /** Records that the source has deleted go here too, as far as they are committed. */
+  /** Applies the source's deletions to the mirror, up to the local high watermark. */
   #followLogStart(log: PartitionLog): void {
     const { partition, driver, onFault } = this.#parts;
     const to = Math.min(this.#sourceStartOffset, partition.highWatermark);
@@ -314,16 +314,16 @@ export class MirrorPartition {
     return tell({ ...at, sourceEpochs, ...learned });
   }
 
-  // --- where logs part ---
+  // --- log divergence ---
 
-  /** The source has ended the subscription for good. */
+  /** Handles the source ending the subscription with a terminal error. */
   async #ended(log: PartitionLog, error: BarnabasError): Promise<never> {
     const diverging = divergingOf(error);
     if (diverging === undefined) throw error;
     const { leaderEpoch, offset } = diverging;
     const epochs = this.#epochs.filter(({ startOffset }) => startOffset < offset);
     if (offset < log.logEndOffset) await this.#cut(offset, epochs);
-    // Nothing is to go: the source has another word for the epoch of the last batch.
+    // Nothing needs truncating. The source only reports a different epoch for the last batch.
     await this.#learnEpochs([{ leaderEpoch, startOffset: log.logStartOffset }]);
     throw error;
   }
@@ -335,8 +335,8 @@ export class MirrorPartition {
   }
 
   /**
-   * A topic that begins to follow its promoted mirror. Both logs are the same up to where the mirror was promoted, or
-   * where this one had an unclean election since, of which the mirror did not hear.
+   * Finds the divergence point when a topic starts to follow its own promoted mirror (failback). The logs match up to
+   * the promotion, or up to an unclean election in this cluster that the mirror never learned about.
    */
   async #findParting(log: PartitionLog, topic: TopicMetadata, sourceClusterId: string): Promise<void> {
     const { partition, mirror } = this.#parts;
@@ -352,7 +352,7 @@ export class MirrorPartition {
     await this.#tell({ source });
   }
 
-  /** Where the source's batches of a leader epoch and earlier ones end, or `upTo` if that is before. */
+  /** Returns the source's end offset for `leaderEpoch` and earlier epochs, or `upTo` if that is lower. */
   #endOfEpoch(
     { name, topicId }: TopicMetadata,
     leaderEpoch: number,
@@ -366,7 +366,7 @@ export class MirrorPartition {
         { offset: upTo, lastEpoch: leaderEpoch },
         {
           onData: (data) => {
-            // It goes on from there.
+            // The source continues from that offset, so the logs do not diverge before it.
             data.release();
             this.#subscription?.close();
             resolve({ leaderEpoch, offset: upTo });
@@ -381,7 +381,7 @@ export class MirrorPartition {
     });
   }
 
-  /** Where the log ends, or the source begins if that is later: what lies between is gone for good. */
+  /** The local log end, or the source's log start if that is later. Records in between are permanently lost. */
   async #firstOffset(log: PartitionLog, { name, topicId }: TopicMetadata): Promise<number> {
     const question = { topic: name, topicId, partition: this.#parts.partition.partition, spec: 'earliest' as const };
     const [start] = await this.source.admin.listOffsets([question]);
@@ -389,7 +389,7 @@ export class MirrorPartition {
   }
 }
 
-/** The first offset at which the logs differ, as far as the mirror heard of this one's leader epochs. */
+/** The first offset at which the logs differ, based on the leader epochs that the mirror recorded from this log. */
 export function commonEnd(
   log: Pick<PartitionLog, 'endOffsetForEpoch'>,
   epochs: readonly SourceEpochImage[],
@@ -399,7 +399,7 @@ export function commonEnd(
   for (const { leaderEpoch, startOffset } of [...epochs].reverse()) {
     if (startOffset >= end) continue;
     const own = log.endOffsetForEpoch(leaderEpoch);
-    // Of an epoch that was cut off entirely nothing is common; the one before it may have been cut too.
+    // An epoch that was entirely truncated has nothing in common, and the previous one may be truncated too.
     if (own?.leaderEpoch === leaderEpoch) return Math.min(end, own.endOffset);
     end = startOffset;
   }

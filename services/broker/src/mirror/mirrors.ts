@@ -1,8 +1,8 @@
 /**
- * Mirrors on this broker: follows the source in each mirror partition that is led here, looks after the links that fall to
- * this broker, and ends what a promotion leaves open. Goes by the metadata log alone.
+ * Manages mirroring on this broker. It replicates each mirror partition that the broker leads, coordinates the links
+ * assigned to it, and aborts transactions left open by a promotion. It is driven entirely by the metadata log.
  *
- * Each leader epoch starts a new subscription for its partition, and each change of a link's configuration opens new
+ * Each leader epoch starts a new subscription for its partition, and each change to a link's configuration opens new
  * connections. Protocol: docs/protocols/mirroring.md.
  */
 import { InvariantError } from '@barnabas/common';
@@ -31,9 +31,9 @@ export interface MirrorsOptions {
   readonly image: () => MetadataImage;
   readonly driver: ReplicaDriver;
   readonly controller: MirrorController;
-  /** The way to leaders and coordinators of this cluster. */
+  /** Routes calls to this cluster's leaders and coordinators. */
   readonly router: ClusterRouter;
-  /** Of this broker's registration; undefined while there is none. */
+  /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
   readonly kafkaLink?: OpenKafkaLink | undefined;
   readonly onFault: (fault: Error) => void;
@@ -45,11 +45,11 @@ export class Mirrors {
   readonly #options: MirrorsOptions;
   readonly #metrics: MirrorMetrics;
   readonly #sources = new Map<string, SourceCluster>();
-  /** Links whose configuration cannot be used, with the configuration and why. */
+  /** Links whose configuration is unusable, with that configuration and the error. */
   readonly #unusable = new Map<string, { readonly entries: unknown; readonly error: v1.Error }>();
   readonly #keepers = new Map<string, LinkKeeper>();
   readonly #partitions = new Map<ReplicaPartition, MirrorPartition>();
-  /** Ends of transactions that promotions have left open, one after another. */
+  /** Serializes the aborts of transactions that promotions have left open. */
   #endings = Promise.resolve();
   #serves = false;
 
@@ -82,14 +82,17 @@ export class Mirrors {
     for (const link of [...this.#sources.keys()]) this.#disconnect(link);
   }
 
-  /** Of a link that this broker looks after. */
+  /** The status of a link that this broker coordinates. */
   status(link: string): LinkStatus {
     const unusable = this.#unusable.get(link);
     if (unusable !== undefined) return { sourceClusterId: '', problems: [unusable.error.message] };
     return this.#keepers.get(link)?.status ?? { sourceClusterId: '', problems: ['its coordinator is changing'] };
   }
 
-  /** What can follow its promoted mirror is not in the answer, nor what the controller refuses anyway. */
+  /**
+   * Returns an error for each topic that cannot follow its promoted mirror. Omits topics that the controller rejects
+   * anyway.
+   */
   async cannotFollow(link: string, names: readonly string[]): Promise<ReadonlyMap<string, BarnabasError>> {
     const source = this.#source(link);
     if (source === undefined) throw errorFromProto(this.#unusable.get(link)?.error ?? notServing());
@@ -108,7 +111,7 @@ export class Mirrors {
     return refusals;
   }
 
-  /** Of a partition that is led here; undefined where it is no mirror. */
+  /** The progress of a partition that this broker leads, or undefined if it is not a mirror. */
   progress(partition: ReplicaPartition): v1.MirrorProgress | undefined {
     const followed = this.#partitions.get(partition);
     if (followed !== undefined) return followed.progress();
@@ -151,7 +154,7 @@ export class Mirrors {
     );
   }
 
-  /** The way to the other cluster; undefined where its configuration cannot be used. */
+  /** Returns the connection to the link's source cluster, or undefined if its configuration is unusable. */
   #source(link: string): SourceCluster | undefined {
     const known = this.#sources.get(link);
     if (known !== undefined) return known;
@@ -242,9 +245,9 @@ export class Mirrors {
   }
 
   /**
-   * Transactions that were open at the source when the mirror was promoted have no coordinator here that would end them,
-   * and would hold readers of committed records up for ever. Each new leader looks, since the one before may have died
-   * over it.
+   * Aborts transactions that were open at the source when the mirror was promoted. No local coordinator would end them,
+   * so they would block read_committed consumers forever. Every new leader checks, because its predecessor may have
+   * failed before finishing.
    */
   #endOpenTransactions(topic: TopicImage, number: number, partition: ReplicaPartition): void {
     const { driver, environment, onFault } = this.#options;
@@ -271,7 +274,7 @@ export class Mirrors {
           partition: number,
           error: toBarnabasError(error).message,
         });
-        // Another leader looks by itself.
+        // Retry only in the same leader epoch. A new leader runs its own check.
         environment.timers.after(END_AGAIN_MS, () => {
           if (partition.leaderEpoch === leaderEpoch) this.#endOpenTransactions(topic, number, partition);
         });

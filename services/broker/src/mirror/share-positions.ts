@@ -1,10 +1,10 @@
 /**
- * Keeps the state of the source's share groups here as it is there: where they begin, what is done with behind that, and
- * how often other records were delivered. So the workers of a queue go on after a failover where they were. Records that
- * wait for their time need no more than their headers, which are mirrored with them.
+ * Synchronizes the state of the source's share groups to this cluster: start offsets, finished records after them, and
+ * the delivery counts of the others. After a failover, a queue's workers therefore resume where they left off. Delayed
+ * records need only their headers, which are mirrored with them.
  *
- * A group that has consumers here is left alone, and named. What is said of records that the mirror does not have yet is
- * left out: others may get their offsets after a promotion.
+ * A group that has local consumers is skipped and reported. State for records that the mirror does not have yet is
+ * omitted, because their offsets may be reused after a promotion.
  */
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
@@ -21,7 +21,7 @@ export class SharePositions {
     private readonly admin: Pick<Admin, 'shareGroups' | 'listOffsets'>,
   ) {}
 
-  /** Returns what keeps groups from being followed; the others are. */
+  /** Synchronizes the groups, and returns the failures of those that could not be synchronized. */
   async follow(pairs: readonly MirroredTopic[], isFollowed: (groupId: string) => boolean): Promise<readonly string[]> {
     if (pairs.length === 0) return [];
     this.#missing.begin();
@@ -34,7 +34,7 @@ export class SharePositions {
 
   async #followGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
     const here = await stateOf(this.admin, groupId);
-    // A group that is not listed may be hidden from the link, which only a question about the group itself shows.
+    // An unlisted group may only be hidden from the link. A request for the group itself reveals that.
     if (!isListed && here?.mirrored !== true) return;
     const there = await stateOf(this.source.admin, groupId);
     const wanted = await this.#upToEnds(there === undefined ? [] : asMirrored(there, pairs));
@@ -48,7 +48,7 @@ export class SharePositions {
         !kept.has(placeOf(one)) &&
         this.#missing.isDeleted(`${placeOf(one)}/${groupId}`),
     );
-    // Kafka does not say that a group is not there, only that it has nothing.
+    // Kafka reports a deleted group as having no state, not as missing.
     if (gone.length > 0 && gone.length === known.size && wanted.length === 0) {
       await this.#unlessUsed(() => this.admin.shareGroups().delete([groupId]));
       return;
@@ -110,13 +110,13 @@ async function stateOf(admin: Pick<Admin, 'shareGroups'>, groupId: string): Prom
   }
 }
 
-/** Its partitions under the names that they have here, as far as they are mirrored. */
+/** The group's mirrored partitions, under their local topic names. */
 function asMirrored(
   { partitions }: v1.ShareGroupState,
   pairs: readonly MirroredTopic[],
 ): v1.ShareGroupPartitionState[] {
   return partitions.flatMap((one) => {
-    // Earlier releases do not tell the id.
+    // Earlier releases do not send the topic id.
     const pair = pairs.find(({ source }) =>
       one.topicId === '' ? source.name === one.topic : source.topicId === one.topicId,
     );

@@ -1,22 +1,22 @@
 /**
- * Makes what a source has sent continue a mirror's log without a gap. Pure.
+ * Adapts the source's batches so that they continue a mirror's log without a gap. Pure.
  *
- * Logs have no holes: compaction leaves batches without records, and may make one of several. So a batch may begin
- * before the end of the mirror, if it holds nothing but offsets. Where the source sends nothing for some offsets, a
- * batch without records takes their place. The source's log start may lie inside a batch: the mirror takes all of that.
+ * Logs have no offset gaps: compaction leaves empty batches, and may merge several into one. An empty batch may
+ * therefore start before the mirror's end. Offsets for which the source sends nothing are filled with an empty batch.
+ * If the source's log start falls inside a batch, the mirror takes the whole batch.
  */
 import { BarnabasError, MAX_OFFSET_DELTA, fillerBatch, isFiller, splitBatches } from '@barnabas/protocol';
 
 export interface Continuation {
-  /** Memory of its own; empty where the mirror has everything. */
+  /** A newly allocated buffer. Empty if the mirror already has everything. */
   readonly batches: Buffer;
-  /** Where the log ends with them. */
+  /** The log end offset after appending the batches. */
   readonly endOffset: number;
-  /** Leader epochs of the source that begin here. */
+  /** The source leader epochs that start in these batches. */
   readonly epochs: readonly { readonly leaderEpoch: number; readonly startOffset: number }[];
 }
 
-/** `lastEpoch`: the source's leader epoch of the batch before `logEndOffset`; -1 if it is not known. */
+/** `lastEpoch` is the source's leader epoch of the batch before `logEndOffset`, or -1 if unknown. */
 export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: number): Continuation {
   const pieces: Buffer[] = [];
   const epochs: { leaderEpoch: number; startOffset: number }[] = [];
@@ -41,7 +41,7 @@ export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: nu
   return { batches: Buffer.concat(pieces), endOffset, epochs };
 }
 
-/** Batches without records from one offset up to another. */
+/** Builds empty batches that cover the offsets from `from` up to `to`. */
 export function fillers(from: number, to: number): Buffer {
   const pieces: Buffer[] = [];
   for (let baseOffset = from; baseOffset < to; ) {

@@ -1,7 +1,7 @@
 /**
- * One link's way to the other cluster: an ordinary client with the link's address and credentials, and the window and
- * the rate within which this broker fetches. A change of the link's configuration replaces it. To a cluster of Apache
- * Kafka the client speaks through services in this process, which the broker is given (`OpenKafkaLink`).
+ * A link's connection to its source cluster: an ordinary client with the link's address and credentials, plus this
+ * broker's fetch window and rate limit. It is replaced when the link's configuration changes. For an Apache Kafka
+ * source, the client goes through in-process adapter services that are supplied to the broker (`OpenKafkaLink`).
  */
 import { BarnabasClient } from '@barnabas/client';
 import { FetchSession } from '@barnabas/client/internals';
@@ -18,20 +18,20 @@ import { SourceEnds } from './source-ends.js';
 
 export type LinkConfig = ReturnType<typeof mirrorConfig.parse>;
 
-/** A topic of the other cluster with its mirror here. */
+/** A source topic and its local mirror. */
 export interface MirroredTopic {
   readonly source: TopicDescription;
   readonly mirror: TopicImage;
 }
 
-/** Stands in for a node of this project before the link's client. */
+/** An adapter that makes a Kafka cluster look like a Barnabas node to the link's client. */
 interface KafkaLink {
-  /** Options of the client. */
+  /** The options with which the client connects. */
   readonly reached: { readonly bootstrap: string; readonly connector: Connector };
   close(): void;
 }
 
-/** As `kafkaLink` of packages/kafka-source. Throws INVALID_CONFIG. */
+/** The signature of `kafkaLink` in packages/kafka-source. Throws INVALID_CONFIG. */
 export type OpenKafkaLink = (options: {
   readonly servers: string;
   readonly clientId: string;
@@ -42,7 +42,7 @@ export type OpenKafkaLink = (options: {
 
 export interface SourceClusterOptions {
   readonly link: string;
-  /** As the metadata log has them. */
+  /** The link's configuration, as stored in the metadata log. */
   readonly entries: ReadonlyMap<string, string>;
   readonly environment: Environment;
   readonly kafkaLink: OpenKafkaLink | undefined;
@@ -50,7 +50,7 @@ export interface SourceClusterOptions {
 }
 
 const REQUEST_TIMEOUT_MS = 10_000;
-/** Largest message of one partition, but always one batch. */
+/** Maximum size of a message for one partition. A message always holds at least one batch. */
 const MAX_MESSAGE_BYTES = 1024 * 1024;
 
 export class SourceCluster {
@@ -61,11 +61,11 @@ export class SourceCluster {
   readonly bucket: TokenBucket;
   readonly ends: SourceEnds;
   readonly #client: BarnabasClient;
-  /** Undefined for a cluster of this project. */
+  /** Undefined if the source is a Barnabas cluster. */
   readonly #kafka: KafkaLink | undefined;
   #clusterId = '';
 
-  /** Throws INVALID_CONFIG: a file that is not there, for example. */
+  /** Throws INVALID_CONFIG, for example if a file is missing. */
   constructor({ link, entries, environment, kafkaLink = noKafkaLink, onFault }: SourceClusterOptions) {
     this.link = link;
     this.entries = entries;
@@ -103,7 +103,7 @@ export class SourceCluster {
     return this.#client.admin();
   }
 
-  /** Empty until the other cluster has answered. */
+  /** Empty until the source cluster has responded. */
   get knownClusterId(): string {
     return this.#clusterId;
   }
@@ -113,7 +113,7 @@ export class SourceCluster {
     return this.#clusterId;
   }
 
-  /** What is mirrored there. A release that knows of no mirrors has none. */
+  /** Describes the source cluster's own mirrors. A release without mirroring support has none. */
   async mirrors(): Promise<MirrorsDescription> {
     try {
       return await this.admin.describeMirrors();

@@ -1,9 +1,10 @@
 /**
- * Asks the other cluster's leaders once a second where the logs end that are followed here. Data alone do not tell: over a
- * line that is cut or throttled none come, and a mirror would pass for complete that is hours behind.
+ * Polls the source cluster's leaders once a second for the end offsets of the mirrored partitions. Fetch responses are
+ * not enough: none arrive over a broken or throttled connection, so a mirror that is hours behind would appear to be up
+ * to date.
  *
- * Each leader is asked on its own, the next time once it has answered: one that is silent holds up no other. A partition
- * that cannot be asked says why where it is followed.
+ * Each leader is polled independently with one request in flight, so an unresponsive leader does not delay the others.
+ * Errors are ignored here, because the partition's fetcher reports them.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
@@ -16,11 +17,11 @@ export interface FollowedPlace {
   readonly partition: number;
 }
 
-/** `askedAt`: monotonic milliseconds, before the source looked. */
+/** `askedAt` is the time at which the request was sent, in monotonic milliseconds. */
 type Heard = (endOffset: number, askedAt: number) => void;
 
 const PAUSE_MS = 1_000;
-/** On a slow line an answer stands behind all the data that were sent before it. */
+/** On a slow connection, a response queues behind all the data sent before it. */
 const TIMEOUT_MS = 60_000;
 
 export interface SourceEndsParts {
@@ -32,13 +33,13 @@ export interface SourceEndsParts {
 
 export class SourceEnds {
   readonly #followed = new Map<FollowedPlace, Heard>();
-  /** Addresses of leaders that have not answered yet. */
+  /** Addresses of the leaders with a request in flight. */
   readonly #asked = new Set<string>();
   #timer: Timer | undefined;
 
   constructor(private readonly parts: SourceEndsParts) {}
 
-  /** Until the function returned is called. */
+  /** Starts polling a partition. Returns a function that stops it. */
   follow(place: FollowedPlace, heard: Heard): () => void {
     this.#followed.set(place, heard);
     this.#timer ??= this.parts.timers.after(0, () => this.#ask());

@@ -1,14 +1,20 @@
-/** Which topic of the other cluster is the promoted mirror of one here, so that this one can follow it. Pure. */
+/**
+ * Failback: checks that a topic in the other cluster is the promoted mirror of a local one, which can then follow it.
+ * Pure.
+ */
 import type { MirrorTopicDescription } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** As this cluster knows it. */
+/** The local topic. */
 interface OwnTopic {
   readonly topic: string;
   readonly topicId: string;
 }
 
-/** Throws INVALID_REQUEST where it is none. `theirs`: the other cluster's topic of that name, if it is or was a mirror. */
+/**
+ * Throws INVALID_REQUEST unless `theirs` is the promoted mirror. `theirs` is the other cluster's topic of that name, if
+ * it is or was a mirror.
+ */
 export function promotedMirrorOf(
   theirs: MirrorTopicDescription | undefined,
   { topic, topicId }: OwnTopic,

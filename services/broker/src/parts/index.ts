@@ -1,4 +1,4 @@
-/** A broker without its network and its controller: what the simulator puts under virtual time. */
+/** The broker's components without network or controller, for the simulator to run under virtual time. */
 export { brokerConfig, brokerConfigEntries } from '../config.js';
 export type { BrokerConfig } from '../config.js';
 export { deleteRecords } from '../handlers/delete-records.js';

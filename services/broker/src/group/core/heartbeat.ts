@@ -160,7 +160,7 @@ function live(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
   return settle(plan, request, isChanged, reportOf(member, request), context);
 }
 
-/** A member that reports ready partitions takes over only those from other members that are ready for them. */
+/** Reporting `ready` opts a member into takeover: until it is ready for a partition, a ready owner keeps it. */
 function describedIn({ ready, ...request }: HeartbeatRequest): PartialDescription {
   return ready === undefined ? request : { ...request, takesWhenReady: true, ready: toTopicPartitions(keysOf(ready)) };
 }
