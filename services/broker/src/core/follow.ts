@@ -2,7 +2,7 @@
  * Log divergence detection: where a follower's log diverges from its leader's, and how the follower truncates. These
  * pure functions are used by both leader and follower, in production and in test models.
  *
- * Protocol: docs/protocols/replication.md, section 3.
+ * Protocol: docs/protocols/replication.md, section 3, "Divergence".
  */
 import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';

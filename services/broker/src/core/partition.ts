@@ -85,7 +85,7 @@ export class Partition<Token = unknown> {
   #assignment: Assignment;
   #log: LogState = CLOSED;
   #isLogFailed = false;
-  /** The log has neither caught up with a leader nor committed a record since it was opened: it may be an older copy. */
+  /** Since opening, the log has neither caught up with a leader nor committed a record. It may be an older copy. */
   #isUnconfirmed = true;
   #leading: LeaderState | undefined;
   #following: FollowerState | undefined;

@@ -36,7 +36,7 @@ export interface LeaderConnectionOptions {
 export interface ConnectionUser {
   /** Number of partitions that need the connection. A lost stream is reopened while there are any. */
   readonly partitions: number;
-  /** The leader has answered the hello. */
+  /** The leader has responded to the hello message. */
   onReady(): void;
   /** Throwing a BarnabasError aborts the stream. */
   onMessage(message: internal.LeaderPart): void;
@@ -53,7 +53,7 @@ interface Open {
   readonly stream: LeaderStream;
   readonly brokerEpoch: number;
   readonly session: number;
-  /** The leader has answered the hello. */
+  /** The leader has responded to the hello message. */
   isReady: boolean;
 }
 

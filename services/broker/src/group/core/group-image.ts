@@ -8,8 +8,8 @@
  *   G1  a partition has at most one owner, which is recorded in `owners`
  *   G2  targetEpoch <= epoch, and no member's epoch exceeds targetEpoch
  *   G3  a static id maps to a member that has that id
- *   G4  a partition's assignment epoch does not exceed its owner's epoch, which is either the owner's current one
- *       or the group's next one
+ *   G4  a partition's assignment epoch does not exceed its owner's epoch or, while the owner is joining or
+ *       temporarily away, the target epoch
  *   G5  a member has partitions to revoke if and only if its state is unrevoked
  */
 import { PersistentMap } from '@barnabas/metadata';

@@ -289,7 +289,7 @@ export class ShareShard {
    * Releases expired locks. A record that has not been sent yet keeps its lock. Otherwise:
    *   1. A redelivery waits until the failure of the previous delivery is committed.
    *   2. Replication is slow, and the lock expires before the record is sent. That is recorded as another failure.
-   *   3. The next delivery waits for that commit, and so on, until the record is given up without any consumer seeing it.
+   *   3. The next delivery waits for that commit, and so on, until the record is given up undelivered.
    */
   expire(now: Now): ShareDecision<void> {
     const records: ShareRecord[] = [];
