@@ -1,10 +1,10 @@
 /**
- * Calls to one address, over as many connections as their streams need. An HTTP/2 connection carries a limited number
- * of streams, and a call beyond the limit waits without a word until another one ends. So a further connection is
- * opened before one is full, and a call never waits for a slot that long-lived streams hold.
+ * Spreads the calls to one address over as many connections as their streams need. An HTTP/2 connection carries a
+ * limited number of streams, and a call beyond the limit waits silently until another ends. The pool opens another
+ * connection before one is full, so a call never waits for a slot held by long-lived streams.
  *
- * Streams fill the connections in the order in which those were opened, so that the later ones become empty and are
- * closed. Unary calls are not counted: they end soon, and the limit leaves them room.
+ * Streams fill the oldest connections first, so that newer ones become empty and are closed. Unary calls are not
+ * counted: they are short, and the limit leaves capacity for them.
  */
 import type { ClientLimits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
@@ -33,7 +33,7 @@ export class GrpcChannelPool {
     return this.#first.unary(call, request);
   }
 
-  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot even start. */
+  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> {
     return this.#withRoom().stream(call, request);
   }
@@ -47,7 +47,9 @@ export class GrpcChannelPool {
     return channel;
   }
 
-  /** One may stay for the next stream, while the first has little room: a connection costs more than a stream. */
+  /**
+   * Keeps one spare connection while the first is more than half full, because a connection costs more than a stream.
+   */
   #closeSpare(): void {
     const isFirstBusy = this.#first.openStreams > this.limits.maxStreamsPerConnection / 2;
     const empty = this.#further.filter(({ openStreams }) => openStreams === 0);

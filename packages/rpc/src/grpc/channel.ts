@@ -1,6 +1,6 @@
 /**
- * Calls to one address over one gRPC connection. The connection is made by the first call, and again after it breaks.
- * Nothing is retried here that a server may have seen: whether a call may be sent again is for its caller to know.
+ * Makes calls to one address over one gRPC connection, which is opened by the first call and reopened after it breaks.
+ * A call that a server may have seen is never retried here: only the caller knows whether that is safe.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
@@ -19,14 +19,14 @@ import { CONNECT_TIMEOUT_OPTION, isRefusedUnseen, tuneClients } from './insides.
 import './quiet.js';
 import { ServerProfile } from './server-profile.js';
 
-/** PEM files' contents. */
+/** TLS settings of a client, as PEM contents. */
 export interface ClientTls {
-  /** Who signs server certificates; the system's authorities if absent. */
+  /** The CA certificates for verifying servers. Defaults to the system's. */
   readonly ca?: Buffer | undefined;
-  /** The client's own certificate, with `key`, where servers ask for one. */
+  /** The client certificate, used with `key` if servers request one. */
   readonly cert?: Buffer | undefined;
   readonly key?: Buffer | undefined;
-  /** The name that the server's certificate must have, where it is not the one in the address. */
+  /** The name expected in the server's certificate, if it differs from the address. */
   readonly serverName?: string | undefined;
 }
 
@@ -46,7 +46,7 @@ export class GrpcChannel {
     this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls));
   }
 
-  /** Streams begun and not over. */
+  /** The number of open streams. */
   get openStreams(): number {
     return this.#openStreams;
   }
@@ -79,7 +79,7 @@ export class GrpcChannel {
       call.signal?.removeEventListener('abort', onAbort);
       if (error === null) done(undefined, answer);
       else if (cancelled) done(cancelledHere());
-      // grpc-js throws where a closed channel is used, and here nothing would catch that.
+      // grpc-js throws if a closed channel is used, and nothing would catch that here.
       else if (resends > 0 && !this.#isClosed && isRefusedUnseen(error)) this.#send(call, sent, resends - 1, done);
       else done(fromWireStatus(error));
     };
@@ -88,7 +88,7 @@ export class GrpcChannel {
     call.signal?.addEventListener('abort', onAbort, { once: true });
   }
 
-  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot even start. */
+  /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> {
     const path = `/${call.name}`;
     const metadata = metadataOf(call);
@@ -126,7 +126,7 @@ export class GrpcChannel {
   }
 }
 
-/** How often a call is sent again that met the end of its connection, and which no server has looked at. */
+/** Maximum number of resends of a call that a closing connection refused before any server processed it. */
 const RESENDS = 3;
 
 interface SentCall {
@@ -172,18 +172,19 @@ function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | unde
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc.max_send_message_length': -1,
     'grpc-node.flow_control_window': limits.flowControlWindowBytes,
-    // A server that vanished without a word is noticed within 30 s of a call's waiting; one that is busy for less than
-    // 20 s keeps its connection.
+    // A waiting call detects a silently vanished server within 30 s. A server that is busy for less than 20 s keeps its
+    // connection.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 20_000,
     [CONNECT_TIMEOUT_OPTION]: limits.connectTimeoutMs,
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1_000,
-    // A pod that was replaced has a new address under its old name.
+    // A replaced pod has a new address under its old name.
     'grpc.dns_min_time_between_resolutions_ms': 1_000,
     'grpc.enable_retries': 0,
-    // grpc-js calls a write back as soon as its message is in this buffer, retries or not. It lets writes overlap
-    // (measured: uploads of 64 KiB at twice the speed) and adds at most this much to a stream's bufferedBytes.
+    // grpc-js completes a write as soon as the message is in this buffer, even with retries disabled. The buffer lets
+    // writes overlap (measured: 64 KiB uploads are twice as fast) and adds at most this much to a stream's
+    // bufferedBytes.
     'grpc.per_rpc_retry_buffer_size': 1024 * 1024,
     'grpc.retry_buffer_size': 16 * 1024 * 1024,
     'grpc.service_config_disable_resolution': 1,

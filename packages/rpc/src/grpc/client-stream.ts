@@ -1,6 +1,6 @@
 /**
- * The client's end of a stream. A call that fails ends at once, and what was received but not yet
- * delivered is lost with it; one that ends in good order ends after its last message.
+ * The client's end of a stream. A failed call ends immediately, discarding messages that were received but not yet
+ * delivered. A successful call ends after its last message.
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import { status as Status } from '@grpc/grpc-js';
@@ -18,7 +18,7 @@ import type { ServerProfile } from './server-profile.js';
 type ClientCall = ClientDuplexStream<Buffer, Buffer> | ClientReadableStream<Buffer>;
 
 export class GrpcClientStream extends GrpcStream {
-  /** Why this side broke the call off; what grpc-js says then is only that it was cancelled. */
+  /** The reason why this side aborted the call. grpc-js reports only a cancellation. */
   #failure: BarnabasError | undefined;
 
   constructor(
@@ -41,7 +41,7 @@ export class GrpcClientStream extends GrpcStream {
       limits,
       classify,
     );
-    // The same news comes as `status`; without a listener an error event would end the process.
+    // `status` reports the same error, but an error event without a listener would end the process.
     call.on('error', () => {});
     call.once('status', (status: StatusObject) => {
       // The messages that are still buffered can be read without the server.
@@ -64,7 +64,7 @@ export class GrpcClientStream extends GrpcStream {
     return isForSize ? resetByProxy(this.writtenBytes, error) : error;
   }
 
-  /** An older server does not return the interval. It sends no heartbeats, and rejects those of a client. */
+  /** An older server does not return the interval. It sends no heartbeats, and rejects the client's. */
   #onHeaders(headers: Metadata): void {
     const intervalMs = parseInterval(String(headers.get(HEARTBEAT_HEADER)[0])) ?? 0;
     this.server.responded(String(headers.get('server')[0]));
@@ -101,7 +101,7 @@ export class GrpcClientStream extends GrpcStream {
     else if ('end' in this.call) this.call.end();
   }
 
-  /** grpc-js gives the status before the end, and a failure has closed the stream by now. */
+  /** grpc-js emits the status before the end, so a failure has already closed the stream. */
   protected override onReadEnd(): void {
     this.receiveEnd();
     this.#close(this.#failure);

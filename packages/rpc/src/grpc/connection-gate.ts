@@ -1,14 +1,17 @@
-/** Lets a server's connections in: at once, later, or not at all. */
+/** Admits, delays or rejects a server's incoming connections. */
 import type { Server, Socket } from 'node:net';
 
-/** Decides about connections by the address that they come from. */
+/** Decides how to handle connections, based on their remote address. */
 export interface ConnectionGate {
-  /** Milliseconds until the connection is served; undefined: it is closed, and `closed` is not called for it. */
+  /**
+   * Returns the delay in milliseconds before the connection is served, or undefined to close it without calling
+   * `closed`.
+   */
   opened(address: string): number | undefined;
   closed(address: string): void;
 }
 
-/** Call after everything else that listens for connections has been added. */
+/** Call this after all other connection listeners have been added. */
 export function gateConnections(server: Server, gate: ConnectionGate): void {
   const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection');
@@ -43,7 +46,7 @@ export function gateConnections(server: Server, gate: ConnectionGate): void {
     // An error event without a listener would end the process.
     socket.on('error', ignore).once('close', cancel);
   };
-  // A server that stops closes its HTTP/2 sessions; these have none yet.
+  // A stopping server closes its HTTP/2 sessions, but these connections have none yet.
   const close = server.close.bind(server);
   server.close = (callback) => {
     for (const socket of waiting) socket.destroy();

@@ -1,14 +1,14 @@
 /**
- * Ends a server's connections that are old or idle, without losing a call.
+ * Closes a server's old or idle connections without losing a call.
  *
- * What grpc-js offers for both tells the client that every call will still be taken, and then ignores those that are on
- * their way. Closing the session instead names the last call that was taken, so that a client sends the others again
- * over a new connection.
+ * grpc-js's own options for this tell the client that every call will still be accepted, and then ignore the calls in
+ * flight. Closing the session instead identifies the last accepted call, so that the client resends the others on a new
+ * connection.
  */
 import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { ConnectionAge } from '../limits.js';
 
-/** The share of its greatest age by which connections differ, so that those made at once do not end at once. */
+/** Random variation of the maximum age, so that connections opened together do not close together. */
 const AGE_JITTER = 0.1;
 
 export class ConnectionLife {
@@ -46,7 +46,7 @@ export class ConnectionLife {
     });
   }
 
-  /** One timer for many calls: it looks again when the connection could have been idle for long enough. */
+  /** One timer serves all calls. It checks again at the earliest time that the idle limit could be reached. */
   #watchIdle(maxIdleMs: number): void {
     const left = this.#openCalls > 0 ? maxIdleMs : this.#idleSince + maxIdleMs - performance.now();
     if (left > 0) this.#after(left, () => this.#watchIdle(maxIdleMs));

@@ -1,14 +1,14 @@
 /**
- * What both ends of a stream over grpc-js share: bytes counted until the operating system has them,
- * reading that really stops when paused, and heartbeats (heartbeats.ts).
+ * The code shared by both ends of a grpc-js stream: counting bytes until the operating system has them, pausing that
+ * really stops reading, and heartbeats (heartbeats.ts).
  *
  * Invariants:
- *   GS1  bufferedBytes is the sum of the messages whose write has not been called back; a client's
- *        channel holds up to 1 MiB more for each stream (channel.ts)
- *   GS2  more than `maxBufferedBytes` never wait, but for one single message
- *   GS3  while paused at most one more message is taken from the transport
- *   GS4  messages are delivered for some milliseconds of a turn of the event loop, then the next stream's
- *        turn comes, and what was written leaves the process
+ *   GS1  bufferedBytes is the total size of the messages whose write has not completed; a client's channel holds up to
+ *        1 MiB more per stream (channel.ts)
+ *   GS2  at most `maxBufferedBytes` are buffered, except for a single larger message
+ *   GS3  while paused, at most one more message is taken from the transport
+ *   GS4  messages are delivered for a few milliseconds per event loop turn; then other streams run, and pending writes
+ *        leave the process
  */
 import { systemTimers } from '@barnabas/common/system';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -20,7 +20,7 @@ import type { Classify } from '../stream-end.js';
 import { HeartbeatTimer, isHeartbeat } from './heartbeats.js';
 import type { HeartbeatSource } from './heartbeats.js';
 
-/** The streams of grpc-js as Node sees them; a server stream's client end cannot write, its server end not read. */
+/** The Node streams of a grpc-js call. In a server stream, the client cannot write and the server cannot read. */
 export interface GrpcStreamParts {
   readonly readable: Readable | Duplex | undefined;
   readonly writable: Writable | Duplex | undefined;
@@ -30,23 +30,22 @@ export interface GrpcStreamParts {
   readonly hasHeartbeats: boolean;
 }
 
-/** Long enough that the turns themselves cost nothing, short against what a client waits for. */
+/** Long enough that yielding costs almost nothing, and short compared with a client's latency. */
 const TURN_MS = 5;
 /** A compression flag and a length. */
 const MESSAGE_PREFIX_BYTES = 5;
 
 /**
- * How long one turn of the event loop goes on handing messages to handlers. A socket brings hundreds of
- * messages at once; handled in one go they hold up everything else, and above all what their handlers
- * write: it leaves the process when the turn ends. So a stream stands still when the turn has had its
- * time, and goes on in the next.
+ * Limits how long one event loop turn spends delivering messages to handlers. A socket delivers hundreds of messages at
+ * once. Handling them all would delay everything else, especially the handlers' own writes, which leave the process
+ * only when the turn ends. A stream therefore pauses when the time is used up, and resumes in the next turn.
  *
- * One for a process, since there is one event loop. Not in virtual time: turns are the real loop's.
+ * There is one instance per process, because there is one event loop. It uses real time, not virtual time.
  */
 class Turn {
   #begunAt: number | undefined;
 
-  /** Whether the present turn has had its time. Begins it where it has not begun. */
+  /** Whether the current turn has used up its time. The first check in a turn starts the clock. */
   get isOver(): boolean {
     const now = performance.now();
     if (this.#begunAt === undefined) {
@@ -65,7 +64,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   #refused = false;
   #ended = false;
   #paused = false;
-  /** Until the next turn. */
+  /** Paused until the next event loop turn. */
   #yielding = false;
   #readWhenResumed: (() => void) | undefined;
   #writtenBytes = 0;
@@ -84,7 +83,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     return this.#buffered;
   }
 
-  /** All messages written so far, with gRPC's prefixes: what a proxy counts as the body. */
+  /** The total size of all messages written, including gRPC's prefixes. A proxy counts this as the body size. */
   protected get writtenBytes(): number {
     return this.#writtenBytes;
   }
@@ -94,24 +93,24 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     return this.#ended;
   }
 
-  /** A message has arrived, before it is delivered or discarded. */
+  /** Called when a message arrives, before it is delivered or discarded. */
   protected onArrival(_isHeartbeat: boolean): void {}
 
   /** The other end has stopped sending heartbeats. `finish` follows. */
   protected abstract giveUp(error: BarnabasError): void;
-  /** Sends the status, or half-closes; whatever was written goes first. */
+  /** Sends the status or half-closes, after any pending writes. */
   protected abstract sendEnd(error: BarnabasError | undefined): void;
-  /** Gives the stream up because its peer does not read. `finish` follows. */
+  /** Aborts the stream because its peer is not reading. `finish` follows. */
   protected abstract abandon(error: BarnabasError): void;
 
-  /** Replaces an earlier interval. With 0 there are no heartbeats. */
+  /** Replaces any earlier interval. An interval of 0 disables heartbeats. */
   protected startHeartbeats(intervalMs: number, source: HeartbeatSource): void {
     this.heartbeats?.stop();
     this.heartbeats = undefined;
     if (intervalMs === 0 || this.over) return;
     this.heartbeats = new HeartbeatTimer(systemTimers, intervalMs, {
       onIdle: () => {
-        // Behind messages that still wait, a heartbeat would only use memory.
+        // While messages are still buffered, a heartbeat would only use memory.
         const bytes = this.#buffered === 0 && this.#isWritable ? source.next() : undefined;
         if (bytes !== undefined) this.send(bytes);
       },
@@ -224,8 +223,8 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   }
 
   /**
-   * Node would read 16 messages ahead of a paused reader, whatever their size. The first read must
-   * pass all the same: until then grpc-js's client takes in and keeps whatever comes, without bound.
+   * Stops Node from reading 16 messages of any size ahead of a paused reader. The first read must still go through,
+   * because until then the grpc-js client buffers incoming data without limit.
    */
   #readOnlyWhenWanted(readable: Readable | Duplex): void {
     const read = readable._read.bind(readable);

@@ -15,16 +15,16 @@ export const HEARTBEAT_HEADER = 'barnabas-heartbeat-interval-ms';
 const DEFAULT_INTERVAL_MS = 15_000;
 const MIN_INTERVAL_MS = 500;
 const MAX_INTERVAL_MS = 60_000;
-/** The other end is considered dead after this many intervals of silence. */
+/** The peer is considered dead after this many intervals of silence. */
 export const MISSED_INTERVALS = 3;
-/** A server waits at least this long, because the client's program may block its own heartbeats. */
+/** A server waits at least this long, because the client application may block its own heartbeats. */
 export const MIN_CLIENT_SILENCE_MS = 30_000;
 const TICKS_PER_INTERVAL = 2;
 
 /** A message with only `heartbeat = true`. The field has the number 100 in every request and response that has it. */
 export const HEARTBEAT_BYTES = Buffer.from([0xa0, 0x06, 0x01]);
 
-/** Makes the heartbeats of one stream. */
+/** Produces the heartbeats of one stream. */
 export interface HeartbeatSource {
   /** Sees each message that the handler sends. */
   observe?(message: unknown): void;
@@ -35,7 +35,7 @@ export interface HeartbeatSource {
 const EMPTY: HeartbeatSource = { next: () => HEARTBEAT_BYTES };
 const NONE: HeartbeatSource = { next: () => undefined };
 
-/** An older client would take an empty message for the state of subscription 0, so a real state is repeated. */
+/** An older client would mistake an empty message for the state of subscription 0, so a real state is repeated. */
 function repeatedFetchState(): HeartbeatSource {
   const states = new Map<number, v1.FetchResponse>();
   const batches = Buffer.alloc(0);
@@ -54,7 +54,7 @@ function repeatedFetchState(): HeartbeatSource {
   };
 }
 
-/** Watchers take the controller and the offset from every message. */
+/** Repeats the last controller and offset, because watchers read them from every message. */
 function unchangedMetadata(): HeartbeatSource {
   let last: Partial<v1.WatchMetadataResponse> | undefined;
   return {
@@ -65,7 +65,10 @@ function unchangedMetadata(): HeartbeatSource {
   };
 }
 
-/** By method. `isRequested`: the client has sent HEARTBEAT_HEADER, so it knows what a heartbeat is. */
+/**
+ * Heartbeat sources by method. `isRequested` means that the client sent HEARTBEAT_HEADER, and so understands
+ * heartbeats.
+ */
 const SOURCES: ReadonlyMap<string, (isRequested: boolean) => HeartbeatSource> = new Map([
   ['barnabas.v1.LogService/Consume', () => EMPTY],
   ['barnabas.v1.GroupService/Subscribe', () => EMPTY],
@@ -73,7 +76,7 @@ const SOURCES: ReadonlyMap<string, (isRequested: boolean) => HeartbeatSource> = 
   ['barnabas.v1.SqlService/Execute', () => EMPTY],
   ['barnabas.v1.MetadataService/WatchMetadata', unchangedMetadata],
   ['barnabas.v1.LogService/Fetch', (isRequested: boolean) => (isRequested ? EMPTY : repeatedFetchState())],
-  // An older client would take any message for the outcome of its next write.
+  // An older client would mistake any message for the outcome of its next write.
   ['barnabas.v1.LogService/ProduceStream', (isRequested: boolean) => (isRequested ? EMPTY : NONE)],
   ['barnabas.v1.TransactionService/TransactStream', (isRequested: boolean) => (isRequested ? EMPTY : NONE)],
 ]);
@@ -86,9 +89,9 @@ export function isHeartbeat(message: unknown): boolean {
   return (message as { readonly heartbeat?: unknown }).heartbeat === true;
 }
 
-/** What a server sends on one stream. */
+/** The heartbeats that a server sends on one stream. */
 export interface HeartbeatPlan {
-  /** 0: no heartbeats. */
+  /** 0 disables heartbeats. */
   readonly intervalMs: number;
   readonly source: HeartbeatSource;
 }
@@ -116,15 +119,15 @@ export function parseInterval(text: string): number | undefined {
 export interface HeartbeatPorts {
   /** Nothing has been sent for up to one interval. */
   onIdle(): void;
-  /** False while this end holds incoming messages back: the silence is then not the other end's. */
+  /** Returns false while this end is not reading, in which case the silence is not the peer's fault. */
   isListening(): boolean;
   /** Nothing has arrived for the time given to `watch`. */
   onSilent(silentMs: number): void;
 }
 
 /**
- * The timing of one end of a stream. It counts ticks instead of reading a clock: a message costs one assignment, and a
- * process that was stalled counts one tick for the stall, so it reads its sockets before it gives the other end up.
+ * Heartbeat timing for one end of a stream. It counts ticks instead of reading a clock, so a message costs only one
+ * assignment. A stall counts as a single tick, so a stalled process reads its sockets before declaring the peer dead.
  */
 export class HeartbeatTimer {
   readonly #tickMs: number;
@@ -142,12 +145,12 @@ export class HeartbeatTimer {
     this.#arm();
   }
 
-  /** The other end is watched and has missed a heartbeat. */
+  /** Whether the peer is being watched and has missed a heartbeat. */
   get isOverdue(): boolean {
     return this.#maxSilentMs < Infinity && this.#silentTicks > 2 * TICKS_PER_INTERVAL;
   }
 
-  /** The other end sends heartbeats: it is given up after this much silence. */
+  /** Starts watching the peer, which is considered dead after this much silence. */
   watch(maxSilentMs: number): void {
     this.#maxSilentMs = maxSilentMs;
   }

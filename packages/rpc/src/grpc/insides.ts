@@ -1,20 +1,19 @@
 /**
- * What we use of grpc-js beyond its public API, all in one place. package.json pins the exact version;
- * before you raise it, read this file and run its test, which looks at the wire.
+ * All uses of grpc-js internals. package.json pins the exact version. Before upgrading it, read this file and run its
+ * test, which checks the behavior on the wire.
  *
- *   commonServerOptions, createHttp2Server   a server's HTTP/2 settings: public options only widen a client's
- *                                            window, and a server's default of 64 KiB halves uploads or worse
- *   call.stream                              a server cannot reset a stream whose peer does not read through
- *                                            the public API: its status would wait behind the data; nor can it
- *                                            ask whether a caller is still connected without ending the call,
- *                                            or tell a half-close from a call that is broken off
- *   call.stream.session                      names the connection of a call, so that its caller is made once
- *   http2Server.listen                       names `::`, which a machine without IPv6 refuses
- *   tcpConnect                              has no time-out: a server whose machine is gone would hold a channel
- *                                            for the two minutes that the kernel tries to connect
+ *   commonServerOptions, createHttp2Server   a server's HTTP/2 settings: the public options widen only a client's
+ *                                            window, and the server default of 64 KiB at least halves upload speed
+ *   call.stream                              the public API cannot reset a stream whose peer is not reading (the status
+ *                                            would wait behind the data), check whether a caller is still connected
+ *                                            without ending the call, or distinguish a half-close from an abort
+ *   call.stream.session                      identifies a call's connection, so that its caller is created only once
+ *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
+ *   tcpConnect                               has no timeout: a dead host would block a channel for the two minutes that
+ *                                            the kernel keeps trying to connect
  *   createSession, session.closed            Node fails every ping after a GOAWAY, and grpc-js then drops the connection
- *                                            with its streams, long before their grace period is over
- *   session.close                            tryShutdown counts on being called back by each session
+ *                                            and its streams long before their grace period ends
+ *   session.close                            tryShutdown relies on a callback from every session
  */
 import { InvariantError } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/hosts';
@@ -33,15 +32,15 @@ import { certificateFacts } from '../tls/connection-server.js';
 import { peerHost } from '../types.js';
 
 interface ServerInsides {
-  /** The last two are younger than the types. */
+  /** The last two options are newer than the type definitions. */
   commonServerOptions: ServerOptions & { streamResetBurst?: number; streamResetRate?: number };
   createHttp2Server(credentials: ServerCredentials): Http2Server;
 }
 
-/** Connections of a server, for as long as they are open. */
+/** A server's open connections. */
 export type Sessions = ReadonlySet<ServerHttp2Session>;
 
-/** Applies the limits that are HTTP/2's. Call before the server is bound. */
+/** Applies the HTTP/2 limits. Call it before the server is bound. */
 export function tuneServer(
   server: Server,
   limits: ServerLimits,
@@ -78,7 +77,7 @@ export function tuneServer(
       session.setLocalWindowSize(limits.connectionWindowBytes);
       new ConnectionLife(session, age);
     });
-    // grpc-js listens for one error a stream and for none of a session; a second one must not end the process.
+    // grpc-js handles one error per stream and none per session. Additional errors must not end the process.
     http2Server.prependListener('stream', (stream: ServerHttp2Stream) => stream.on('error', () => {}));
     http2Server.on('sessionError', () => {});
     http2Server.on('error', () => {});
@@ -87,7 +86,7 @@ export function tuneServer(
   return sessions;
 }
 
-/** grpc-js listens on `::` by that name, which a machine without IPv6 refuses. */
+/** grpc-js binds explicitly to `::`, which fails on a machine without IPv6. */
 function listenOnWhatThereIs(http2Server: Http2Server): void {
   const listen = http2Server.listen.bind(http2Server) as (address: object, onListening?: () => void) => Http2Server;
   http2Server.listen = ((address: ListenOptions, onListening?: () => void) => {
@@ -98,8 +97,8 @@ function listenOnWhatThereIs(http2Server: Http2Server): void {
 }
 
 /**
- * Node does not call back who closes a session that is destroyed and has not closed yet: a server that stops as a
- * client leaves would wait for it until its grace is over.
+ * Node never calls the `close` callback of a session that is destroyed but not yet closed. A server that stops just as
+ * a client disconnects would wait for its whole grace period.
  */
 function tellOfEveryClose(session: ServerHttp2Session): void {
   const close = session.close.bind(session);
@@ -123,10 +122,10 @@ function allowPingsWhileDraining(session: Http2Session): void {
   };
 }
 
-/** One for all streams of a connection that ask at once: Node has room for ten on their way. */
+/** Concurrent pings on a connection are shared, because Node allows only ten in flight. */
 const pings = new WeakMap<Http2Session, Promise<void>>();
 
-/** Resolves when the caller's HTTP/2 has answered. Rejects when its connection is closed. */
+/** Resolves when the caller's HTTP/2 stack responds to a ping. Rejects if its connection is closed. */
 export function pingPeer(call: object): Promise<void> {
   const { session } = streamOf(call);
   if (session === undefined || session.destroyed) return Promise.reject(callerGone());
@@ -141,20 +140,20 @@ export function pingPeer(call: object): Promise<void> {
 }
 
 /**
- * Whether the end of a call's requests was a half-close. Node also ends them when their connection is lost, and its
- * clients send a half-close just before they cancel: the reset has arrived by the answer to a ping that is sent now.
+ * Whether the end of a call's requests was a real half-close. Node also ends the requests when the connection is lost,
+ * and its clients half-close just before they cancel. Such a reset arrives by the time that a new ping is acknowledged.
  */
 export async function isHalfClosed(call: object): Promise<boolean> {
   const stream = streamOf(call);
   const earlier = stream.session && pings.get(stream.session);
   await earlier?.catch(() => {});
   if (!stream.closed) await pingPeer(call).catch(() => {});
-  // The answer overtakes a reset that is sent with it.
+  // The ping acknowledgement overtakes a reset that is sent with it.
   await nextTurn();
   return !stream.closed && stream.session?.destroyed === false;
 }
 
-/** A channel option of our own: see `tcpConnect` above. */
+/** A custom channel option; see `tcpConnect` above. */
 export const CONNECT_TIMEOUT_OPTION = 'barnabas.connect_timeout_ms';
 
 interface ConnectorInsides {
@@ -192,7 +191,9 @@ export function tuneClients(): void {
 
 let areClientsTuned = false;
 
-/** The server must connect and say something in time: one whose program hangs is connected by its kernel alone. */
+/**
+ * The server must both connect and send data in time, because the kernel accepts connections even for a hung process.
+ */
 function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(address);
@@ -205,20 +206,20 @@ function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promis
     socket.once('error', reject).once('close', closed);
     socket.once('connect', () => {
       socket.off('error', reject).off('close', closed);
-      // Until a session listens: an error event without a listener would end the process.
+      // Until a session takes over, an error event without a listener would end the process.
       socket.on('error', () => {});
       resolve(socket);
     });
   });
 }
 
-/** What the transport knows of who has made the call's connection. */
+/** Returns the transport's information about the peer of the call's connection. */
 export function peerFacts(call: object, peer: string): PeerFacts {
   const address = peerHost(peer);
   return { address, ...certificateFacts(connectionOf(call)?.socket ?? {}) };
 }
 
-/** The connection that a call came over; undefined when it is closed. */
+/** Returns the call's connection, or undefined if it is closed. */
 export function connectionOf(call: object): Http2Session | undefined {
   return streamOf(call).session;
 }
@@ -231,12 +232,14 @@ function streamOf(call: object): ServerHttp2Stream {
   return stream as ServerHttp2Stream;
 }
 
-/** The server has not looked at the call: its connection was ending. Sending it again is safe, whatever it does. */
+/**
+ * Whether a closing connection refused the call before the server processed it, which makes any call safe to resend.
+ */
 export function isRefusedUnseen({ details }: { readonly details: string }): boolean {
   return /^Stream refused by server|NGHTTP2_REFUSED_STREAM/.test(details);
 }
 
-/** Breaks a call off at once, whatever still waits to be sent. */
+/** Aborts a call immediately, discarding any unsent data. */
 export function resetStream(call: object, reason: 'cancelled' | 'too-slow'): void {
   streamOf(call).close(reason === 'cancelled' ? constants.NGHTTP2_CANCEL : constants.NGHTTP2_ENHANCE_YOUR_CALM);
 }

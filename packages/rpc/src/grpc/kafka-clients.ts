@@ -1,29 +1,30 @@
 /**
- * Closes the connections of Kafka clients with a log line that says why. Without it HTTP/2 refuses their bytes
- * and neither side learns what is wrong.
+ * Closes connections from Kafka clients, and logs why. Otherwise HTTP/2 would reject their bytes and neither side would
+ * learn what is wrong.
  *
- * A Kafka request begins with its length (int32), API key (int16) and API version (int16), an HTTP/2 connection with
- * "PRI ". So a connection is handed to HTTP/2 once its first bytes are there. Connections without TLS only: inside of
- * TLS a Kafka client has agreed on no "h2", and is refused by the handshake.
+ * A Kafka request begins with its length (int32), API key (int16) and API version (int16), whereas an HTTP/2 connection
+ * begins with "PRI ". A connection is therefore passed to HTTP/2 only after its first bytes arrive. This applies only
+ * to plaintext: over TLS, a Kafka client does not negotiate "h2" and is rejected by the handshake.
  *
- * On a listener that takes both TLS and plaintext, a connection that begins with a TLS record is handed to `serveTls`.
+ * On a listener that accepts both TLS and plaintext, a connection that begins with a TLS record is passed to
+ * `serveTls`.
  */
 import type { Logger } from '@barnabas/common';
 import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
 
-/** Clients try again several times a second: one line for each host in this time. */
+/** Clients retry several times per second, so log at most one line per host in this interval. */
 const QUIET_MS = 60_000;
 const MAX_REMEMBERED_HOSTS = 1_000;
-/** Above any request with which a connection begins. */
+/** Larger than any first request on a connection. */
 const MAX_FIRST_REQUEST_BYTES = 1024 * 1024;
 const MAX_API_KEY = 255;
 const MAX_API_VERSION = 63;
 
-/** A client that says nothing for so long is gone, as it would be without an answer to HTTP/2's pings. */
+/** A client that is silent for this long is considered gone, as if it had not responded to HTTP/2 pings. */
 const FIRST_BYTES_MS = 30_000;
 
-/** A TLS record of a handshake begins with its type, 22, and the major version 3 (RFC 8446, 5.1). */
+/** A TLS handshake record begins with its type, 22, and the major version, 3 (RFC 8446, 5.1). */
 const isTls = (first: Buffer): boolean => first[0] === 22 && (first.length === 1 || first[1] === 3);
 
 /** Call before the server listens. */
@@ -73,7 +74,7 @@ export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls
         return;
       }
       const host = socket.remoteAddress ?? '';
-      // While a cluster moves to TLS: who must still be moved.
+      // During a migration to TLS, this shows which hosts still use plaintext.
       if (serveTls !== undefined && isToldNow(host)) logger.info('A host has connected without TLS', { host });
       serveHttp2.call(server, socket);
     };
@@ -83,7 +84,7 @@ export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls
     socket.setTimeout(FIRST_BYTES_MS);
   });
 
-  // A server that stops closes its HTTP/2 sessions; a connection that has said nothing has none yet.
+  // A stopping server closes its HTTP/2 sessions, but a connection that has sent nothing has none yet.
   const close = server.close.bind(server);
   server.close = (callback) => {
     for (const socket of silent) socket.destroy();

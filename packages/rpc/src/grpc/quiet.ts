@@ -1,6 +1,6 @@
 /**
- * grpc-js writes lines of its own to standard error. All they say reaches a caller as a BarnabasError,
- * so they stay silent unless the environment sets grpc-js's own GRPC_VERBOSITY.
+ * Disables grpc-js's own logging to standard error, unless GRPC_VERBOSITY is set. Everything that it would log also
+ * reaches a caller as a BarnabasError.
  */
 import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 

@@ -10,29 +10,31 @@ const MiB = 1024 * 1024;
 const DEFAULT_BODY_BYTES = MiB;
 /** How far a client's writes can be ahead of the proxy's count. */
 const IN_FLIGHT_BYTES = 20 * MiB;
-/** The reset may have had another cause, and short streams cost throughput. */
+/** An inferred limit expires, because the reset may have had another cause and short streams cost throughput. */
 const FORGET_AFTER_MS = 600_000;
 
 export class ServerProfile {
-  /** It has agreed to heartbeats before, so a new stream without response headers means that it is frozen. */
+  /** The server has agreed to heartbeats before, so a new stream without response headers means that it is frozen. */
   sendsHeartbeats = false;
   #isNginx = false;
   #inferred: { readonly bytes: number; readonly untilMs: number } | undefined;
 
   constructor(private readonly nowMs: () => number) {}
 
-  /** The bytes that the requests of one stream may have in total. */
+  /** The maximum total size of the requests on one stream. */
   get maxStreamBytes(): number {
     if (this.#isNginx) return DEFAULT_BODY_BYTES;
     return this.#inferred !== undefined && this.nowMs() < this.#inferred.untilMs ? this.#inferred.bytes : Infinity;
   }
 
-  /** `server`: the response header of that name. */
+  /** Records the value of the `server` response header. */
   responded(server: string): void {
     this.#isNginx = /^(nginx|openresty)\b/i.test(server);
   }
 
-  /** A stream was reset, or rejected with HTTP 413, after this many bytes of requests. True if its size may be why. */
+  /**
+   * Records a reset or HTTP 413 after this many bytes of requests. Returns true if the size may have been the cause.
+   */
   wasReset(writtenBytes: number): boolean {
     if (writtenBytes <= DEFAULT_BODY_BYTES) return false;
     const bytes = Math.max(DEFAULT_BODY_BYTES, Math.floor((writtenBytes - IN_FLIGHT_BYTES) / 2));

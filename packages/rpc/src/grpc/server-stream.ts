@@ -86,7 +86,7 @@ export class GrpcServerStream extends GrpcStream {
     this.call.sendMetadata(headers);
   }
 
-  /** A proxy answers HTTP/2 pings itself, so a client that has missed a heartbeat must send a message. */
+  /** A proxy responds to HTTP/2 pings itself, so a client that has missed a heartbeat must send a message instead. */
   ping(): Promise<void> {
     if (this.over) return Promise.reject(callerGone());
     if (this.heartbeats?.isOverdue !== true) return pingPeer(this.call);
@@ -101,7 +101,7 @@ export class GrpcServerStream extends GrpcStream {
     this.#nextArrival = undefined;
   }
 
-  /** A status would wait behind the messages that the client has not read. */
+  /** Resets the stream, because a status would wait behind the messages that the client has not read. */
   protected giveUp(error: BarnabasError): void {
     this.#failure ??= error;
     this.cancel();
@@ -138,7 +138,7 @@ export class GrpcServerStream extends GrpcStream {
       return;
     }
     this.#failure ??= error;
-    // How grpc-js takes a status for a stream: its own listener sends it once what was written is out.
+    // This is how a stream's status is passed to grpc-js, whose listener sends it after the pending writes.
     this.call.emit('error', toWireStatus(error));
   }
 
@@ -150,7 +150,7 @@ export class GrpcServerStream extends GrpcStream {
   }
 }
 
-/** Why a call ended that its handler had not ended. */
+/** Returns the reason why a call ended before its handler ended it. */
 export function whyOver(call: { getDeadline(): Date | number }): BarnabasError {
   return Date.now() >= Number(call.getDeadline()) ? deadlinePassed() : callerGone();
 }

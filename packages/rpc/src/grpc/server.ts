@@ -1,6 +1,4 @@
-/**
- * Serves services over gRPC: binds, limits, routes, stops. What a call means is in dispatch.ts.
- */
+/** The gRPC server: binding, limits, routing and shutdown. Calls are handled by dispatch.ts. */
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -38,13 +36,13 @@ import './quiet.js';
 import type { Sessions } from './insides.js';
 import { GrpcServerStream, whyOver } from './server-stream.js';
 
-/** PEM files' contents. */
+/** TLS settings of a server, as PEM contents. */
 export interface ServerTls {
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Who signs client certificates; the system's authorities if absent. */
+  /** The CA certificates for verifying clients. Defaults to the system's. */
   readonly ca?: Buffer | undefined;
-  /** Refuse clients without a certificate signed by `ca` (Kafka's ssl.client.auth=required). */
+  /** Reject clients without a certificate signed by `ca` (Kafka's ssl.client.auth=required). */
   readonly requireClientCertificate?: boolean | undefined;
 }
 
@@ -53,16 +51,18 @@ export interface ServeOptions {
   readonly listen: { readonly host: string; readonly port: number };
   readonly services: readonly ServiceRegistration[];
   readonly tls?: ServerTls | ListenerTls | undefined;
-  /** The listener's name, and how its callers are known. Default: no name, and everyone is User:ANONYMOUS. */
+  /**
+   * The listener's name and how it identifies callers. By default it is unnamed, and every caller is User:ANONYMOUS.
+   */
   readonly identity?: ListenerIdentity | undefined;
   readonly connectionAge?: ConnectionAge | undefined;
-  /** Which connections are taken, and when. */
+  /** Decides which connections are accepted, and when. */
   readonly connectionGate?: ConnectionGate | undefined;
-  /** In this order, around every call but health checks. */
+  /** Run in order for every call except health checks. */
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   readonly limits?: Partial<ServerLimits> | undefined;
   readonly logger?: Logger | undefined;
-  /** Takes the faults of services registered without a listener of their own. */
+  /** Receives the faults of services that have no fault listener of their own. */
   readonly onFault?: FaultListener | undefined;
 }
 
@@ -73,14 +73,14 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   const server = new Server({
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc.max_send_message_length': -1,
-    // A client that vanished without a word is noticed within 40 s, and its streams end.
+    // A client that vanishes silently is detected within 40 s, and its streams end.
     'grpc.keepalive_time_ms': 20_000,
     'grpc.keepalive_timeout_ms': 20_000,
     'grpc.enable_channelz': 0,
   });
   const { connectionAge, connectionGate, tls } = options;
   const takesBoth = tls !== undefined && 'certificates' in tls && tls.acceptsPlaintext === true;
-  // Where both are taken the plaintext server listens, and hands what begins as TLS over.
+  // If both are accepted, the plaintext server listens and hands over connections that begin with TLS.
   let secure: ConnectionInjector | undefined;
   const serveTls = takesBoth ? (socket: Socket) => secure?.injectConnection(socket) : undefined;
   const sessions = tuneServer(server, limits, connectionAge, (http2Server) => {
@@ -112,7 +112,10 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   };
 }
 
-/** How long connections that are broken off may take to close: a process that stops must not wait for what the transport has lost track of. */
+/**
+ * How long to wait for aborted connections to close. Shutdown must not hang on one that the transport has lost track
+ * of.
+ */
 const CLOSING_MS = 1_000;
 
 function bind(server: Server, listen: ServeOptions['listen'], credentials: ServerCredentials): Promise<number> {
@@ -140,7 +143,7 @@ function serverCredentials(tls: ServerTls | ListenerTls | undefined): ServerCred
   return ServerCredentials.createSsl(tls.ca ?? null, keys, tls.requireClientCertificate ?? false);
 }
 
-/** Resolves when all connections are closed; those that are not in time are broken off, and not waited for without end. */
+/** Resolves when all connections are closed. Those still open after `graceMs` are aborted, with a bounded wait. */
 async function stop(server: Server, sessions: Sessions, graceMs: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const closed = new Promise<void>((resolve) => server.tryShutdown(() => resolve()));

@@ -1,15 +1,16 @@
 /**
- * SASL as protocols with connections have it: a client logs in once, by messages that the server answers, and what it
- * sends then is its own. Calls over gRPC bring credentials in their headers instead (credentials-authenticator.ts).
+ * SASL for connection-oriented protocols: a client authenticates once through a message exchange, and that identity
+ * applies to the whole connection. gRPC calls carry credentials in their headers instead
+ * (credentials-authenticator.ts).
  */
 import type { Identity } from '../admission.js';
 import { notAuthenticated } from './errors.js';
 
 export interface SaslAnswer {
   readonly message: Buffer;
-  /** The client has proved who it is, or may come without proof. */
+  /** The client has authenticated, or is allowed in without authentication. */
   readonly isDone: boolean;
-  /** Undefined for one that needs no proof. */
+  /** Undefined for a client that needs no authentication. */
   readonly identity?: Identity | undefined;
 }
 
@@ -18,11 +19,11 @@ export interface SaslExchange {
   answer(message: Buffer): Promise<SaslAnswer>;
 }
 
-/** One way to log in. */
+/** A SASL authentication mechanism. */
 export interface SaslMechanism {
-  /** Its registered name: `SCRAM-SHA-256`. */
+  /** The registered name, such as `SCRAM-SHA-256`. */
   readonly name: string;
-  /** `user`: who logs in, where the protocol has said so already and messages of SCRAM need not name them. */
+  /** Pass `user` if the protocol has already named the user, so that SCRAM messages need not. */
   begin(user?: string): SaslExchange;
 }
 
@@ -35,7 +36,7 @@ export function plainLogin(
   const answer = async (message: Buffer): Promise<SaslAnswer> => {
     const [authorizationId = '', user = '', password, ...rest] = message.toString('utf8').split('\0');
     const isForOther = authorizationId !== '' && authorizationId !== user;
-    // A colon would end the user in the value.
+    // A colon in the user name would be read as the separator in the Basic value.
     if (password === undefined || rest.length > 0 || isForOther || user.includes(':')) throw notAuthenticated();
     const identity = await authenticate(Buffer.from(`${user}:${password}`).toString('base64'));
     return { message: NOTHING, isDone: true, identity };

@@ -1,31 +1,34 @@
 /**
- * Checks the `authorization` header of calls by the mechanisms of a listener, and remembers who has proved to be whom:
- * by a hash of the header, until the proof ends. So credentials cost a hash for a call that follows another, and
- * nothing for the messages of a stream.
+ * Verifies the `authorization` header of calls with a listener's mechanisms. Verified identities are cached by a hash
+ * of the header until they become invalid. Repeated calls therefore cost one hash each, and stream messages cost
+ * nothing.
  */
 import { createHash } from 'node:crypto';
 import type { Authenticator, Identity } from '../admission.js';
 import { noCredentials, notAuthenticated } from './errors.js';
 
-/** One way to authenticate, by the scheme of the header: `Basic …`, `Bearer …`. */
+/** An authentication mechanism, selected by the header's scheme: `Basic …` or `Bearer …`. */
 export interface Mechanism {
   /** Lower case. */
   readonly scheme: string;
-  /** Whether the value may be for this mechanism, where several share a scheme. */
+  /** Whether the value may belong to this mechanism. Used if several mechanisms share a scheme. */
   readonly takes?: (value: string) => boolean;
   /** Rejects with SASL_AUTHENTICATION_FAILED. */
   authenticate(value: string): Promise<Identity>;
 }
 
 const MAX_REMEMBERED = 10_000;
-/** A password that is guessed costs a client's connection time, and this node little. */
+/** Maximum number of concurrent checks, so that password guessing slows the client down but costs this node little. */
 const MAX_CHECKS = 64;
 
 export class CredentialsAuthenticator implements Authenticator {
   readonly #proved = new Map<string, Identity>();
   readonly #checking = new Map<string, Promise<Identity>>();
 
-  /** `onChecked` hears of each check of credentials, with the user of a refused password, and of calls without any; not of what is remembered. */
+  /**
+   * `onChecked` is called for each credential check (with the user, if a password is rejected) and for each call
+   * without credentials, but not for cache hits.
+   */
   constructor(
     private readonly mechanisms: readonly Mechanism[],
     private readonly onChecked: (isTaken: boolean, user?: string) => void = () => {},
@@ -77,7 +80,7 @@ export class CredentialsAuthenticator implements Authenticator {
   }
 }
 
-/** Of `Basic`, which has `user:password` in base64. */
+/** Returns the user name in a `Basic` header, which holds `user:password` in base64. */
 function claimedUser(authorization: string): string | undefined {
   const [, value] = /^basic +(\S+)$/i.exec(authorization) ?? [];
   return value === undefined ? undefined : Buffer.from(value, 'base64').toString('utf8').split(':', 1)[0];

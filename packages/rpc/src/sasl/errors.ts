@@ -1,6 +1,6 @@
 import { BarnabasError } from '@barnabas/protocol';
 
-/** The same words for every refusal, so that they tell nothing of users. */
+/** Every authentication failure has the same message, so that it reveals nothing about users. */
 export function notAuthenticated(): BarnabasError {
   return new BarnabasError(
     'SASL_AUTHENTICATION_FAILED',

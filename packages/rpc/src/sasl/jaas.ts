@@ -1,4 +1,7 @@
-/** Kafka's JAAS lines, as far as they hold credentials: `module required name="value" …;`, one or several. */
+/**
+ * Parses the credentials in Kafka's JAAS configuration: one or more entries of the form `module required name="value"
+ * …;`.
+ */
 import { BarnabasError } from '@barnabas/protocol';
 
 export interface JaasLogin {
@@ -8,8 +11,8 @@ export interface JaasLogin {
 }
 
 /**
- * Throws INVALID_CONFIG, which does not show the text: it holds passwords. Reads what Kafka's JaasConfig reads, and also
- * values without quotes that have `=` or `/` in them.
+ * Accepts what Kafka's JaasConfig accepts, and also unquoted values that contain `=` or `/`. Throws INVALID_CONFIG,
+ * whose message omits the text because it contains passwords.
  */
 export function parseJaas(text: string): readonly JaasLogin[] {
   const reader = new JaasReader(text);
@@ -31,7 +34,7 @@ export function parseJaas(text: string): readonly JaasLogin[] {
 const BLANKS = /(?:[\0- ]|\/\/[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$)|\/[^\r\n]*)*/y;
 const WORD = /[^\0- ;="'/]+/y;
 const PLAIN_VALUE = /[^\0- ;"'][^\0- ;"]*/y;
-/** A quoted text ends at its line's end, if not before. */
+/** A quoted string ends at the closing quote or the end of the line. */
 const QUOTED = /"((?:\\[^\r\n]|[^\\"\r\n])*)(?:"|(?=[\r\n])|$)|'((?:\\[^\r\n]|[^\\'\r\n])*)(?:'|(?=[\r\n])|$)/y;
 const ESCAPE = /\\(?:([0-3][0-7]{0,2}|[4-7][0-7]?)|(.))/g;
 const ESCAPES: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
@@ -60,7 +63,7 @@ class JaasReader {
     return this.#text(PLAIN_VALUE);
   }
 
-  /** In quotes, or as `plain` has it. */
+  /** Reads a quoted string, or an unquoted one that matches `plain`. */
   #text(plain: RegExp): string {
     this.#match(BLANKS);
     const quoted = this.#match(QUOTED);
@@ -90,14 +93,14 @@ function malformed(): BarnabasError {
   );
 }
 
-/** The users that may come in: `user_alice="secret"`. */
+/** Returns the users that may authenticate, from options such as `user_alice="secret"`. */
 export function usersOf(logins: readonly JaasLogin[]): ReadonlyMap<string, string> {
   const options = logins.flatMap((login) => [...login.options]);
   const users = options.filter(([name]) => name.startsWith('user_'));
   return new Map(users.map(([name, password]) => [name.slice('user_'.length), password]));
 }
 
-/** What a node calls others with. */
+/** Returns the credentials that a node uses to call others. */
 export function loginOf(
   logins: readonly JaasLogin[],
 ): { readonly username: string; readonly password: string } | undefined {

@@ -9,13 +9,13 @@ export interface KerberosContext {
   step(message: string): Promise<string | null>;
 }
 
-/** What is used of the package. A service is `name@host`. */
+/** The part of the package that is used. A service has the form `name@host`. */
 export interface KerberosLibrary {
   initializeClient(service: string): Promise<KerberosContext>;
   initializeServer(service: string): Promise<KerberosContext>;
 }
 
-/** Throws INVALID_CONFIG where the package is not installed. */
+/** Throws INVALID_CONFIG if the package is not installed. */
 export function loadKerberos(): KerberosLibrary {
   const name = 'kerberos';
   try {
@@ -29,7 +29,7 @@ export function loadKerberos(): KerberosLibrary {
   }
 }
 
-/** `barnabas/castle.example.org` as GSSAPI has it: `barnabas@castle.example.org`. */
+/** Converts `barnabas/castle.example.org` to GSSAPI's host-based form, `barnabas@castle.example.org`. */
 export function hostBased(service: string): string {
   const [name = '', host = '', ...rest] = service.split('/');
   if (name !== '' && host !== '' && rest.length === 0 && !service.includes('@')) return `${name}@${host}`;

@@ -1,5 +1,5 @@
 /**
- * Gets tokens for a client from an authorization server, by its client id and secret (RFC 6749, section 4.4), as Kafka's
+ * Obtains tokens from an authorization server with the client credentials grant (RFC 6749, section 4.4), as Kafka's
  * clients do (KIP-768).
  */
 import { BarnabasError } from '@barnabas/protocol';
@@ -11,12 +11,12 @@ export interface ClientCredentials {
   readonly clientId: string;
   readonly clientSecret: string;
   readonly scope?: string | undefined;
-  /** Id and secret are percent-encoded, as the RFC says and few servers mind. Kafka's default: false. */
+  /** Percent-encode the id and secret, which the RFC requires but few servers do. Defaults to false, as in Kafka. */
   readonly urlEncodes?: boolean;
 }
 
 const TIMEOUT_MS = 10_000;
-/** Where neither the answer nor the token says when it ends. */
+/** Used if neither the response nor the token specifies an expiry. */
 const DEFAULT_LIFETIME_S = 300;
 
 export function clientCredentialsLogin(credentials: ClientCredentials): TokenLogin {
@@ -36,7 +36,7 @@ export function clientCredentialsLogin(credentials: ClientCredentials): TokenLog
     }
     const why = said['error_description'] ?? said['error'] ?? (response.ok ? 'the answer has no token' : '');
     const message = `no token from ${url}: it answers ${response.status} ${String(why)}`.trimEnd();
-    // A server in trouble may be well again soon; one that says no will go on saying so.
+    // A server error may be transient, but a rejection is permanent.
     throw new BarnabasError(response.status >= 500 ? 'NETWORK_EXCEPTION' : 'SASL_AUTHENTICATION_FAILED', message);
   });
 }
@@ -59,7 +59,7 @@ function fieldsOf(text: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Seconds until a JWT ends; 0 for any other token. */
+/** Returns the seconds until a JWT expires, or 0 for any other token. */
 function leftOf(token: string): number {
   const { exp } = fieldsOf(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString());
   return typeof exp === 'number' ? Math.max(1, exp - Date.now() / 1000) : 0;

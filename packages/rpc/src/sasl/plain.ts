@@ -1,8 +1,8 @@
 /**
- * PLAIN in gRPC's terms: `authorization: Basic base64(user:password)`. Passwords come from the configuration, or are
- * checked against SCRAM credentials, which hold no password.
+ * PLAIN over gRPC: `authorization: Basic base64(user:password)`. Passwords are checked against the configuration, or
+ * against SCRAM credentials, which do not contain the password.
  *
- * Invariant: whether a user exists cannot be told from the answer, nor from the time that it takes.
+ * Invariant: neither the response nor its timing reveals whether a user exists.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Identity } from '../admission.js';
@@ -11,15 +11,15 @@ import { notAuthenticated } from './errors.js';
 import { passwordMatches } from './scram-credential.js';
 import type { ScramCredential } from './scram-credential.js';
 
-/** Users of the metadata log. */
+/** The users stored in the metadata log. */
 export interface ScramUsers {
-  /** All credentials of a user; none for one that does not exist, and for a delegation token that has ended. */
+  /** Returns a user's credentials. There are none for an unknown user or an expired delegation token. */
   credentialsOf(user: string): readonly ScramCredential[];
-  /** For whom a user logs in, where it is a delegation token; undefined: for itself. */
+  /** Returns the owner if `user` is a delegation token, and otherwise undefined. */
   ownerOf?(user: string): string | undefined;
 }
 
-/** Whom the credentials of the metadata log stand for. */
+/** Returns the principal that a user's credentials in the metadata log authenticate. */
 export function provedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken'> {
   const owner = users.ownerOf?.(user);
   return owner === undefined ? { principal: `User:${user}` } : { principal: owner, isByToken: true };
@@ -43,7 +43,7 @@ export class PlainMechanism {
     const [user, password] = [pair.slice(0, colon), pair.slice(colon + 1)];
     const own = this.#digests.get(user);
     const isOwn = timingSafeEqual(digest(password), own ?? NO_DIGEST) && own !== undefined;
-    // Checked whatever the first answer is, and against something whether or not there is a user.
+    // Always run this check, whatever the first result and even for an unknown user, to keep the timing constant.
     const stored = this.users === undefined ? undefined : await this.#stored(user, password);
     if (isOwn) return { principal: `User:${user}`, isValid: () => true };
     const { users } = this;
@@ -71,7 +71,7 @@ const UNKNOWN_USER: ScramCredential = {
   serverKey: randomBytes(32),
 };
 
-/** The client's side: credentials with every call. */
+/** The client side, which sends the credentials with every call. */
 export function basicCredentials(login: { readonly username: string; readonly password: string }): ClientInterceptor {
   const value = Buffer.from(`${login.username}:${login.password}`, 'utf8').toString('base64');
   const headers = { authorization: `Basic ${value}` };

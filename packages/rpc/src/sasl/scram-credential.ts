@@ -1,10 +1,11 @@
 /**
- * What is kept of a password for SCRAM (RFC 5802, RFC 7677): enough to check it, not enough to log in with. Written as
- * Kafka writes it: `salt=…,stored_key=…,server_key=…,iterations=…`, in base64.
+ * The stored form of a SCRAM password (RFC 5802, RFC 7677), sufficient to verify it but not to authenticate with. It
+ * uses Kafka's format: `salt=…,stored_key=…,server_key=…,iterations=…`, in base64.
  *
- * Kafka's clients take a password as its UTF-8 bytes. Those of PostgreSQL, and of earlier releases, normalize it
- * first, so `m²` is `m2` to them. A credential holds the keys of both where they differ, followed by
- * `,nfkc_stored_key=…,nfkc_server_key=…`. One made by an earlier release holds those of the normalized password alone.
+ * Kafka's clients use a password's UTF-8 bytes as they are. PostgreSQL's clients and earlier releases normalize it
+ * first, turning `m²` into `m2`. If the two forms differ, a credential holds the keys of both, with the suffix
+ * `,nfkc_stored_key=…,nfkc_server_key=…`. A credential from an earlier release holds only the normalized password's
+ * keys.
  */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -21,11 +22,11 @@ export interface ScramCredential extends ScramKeys {
   readonly mechanism: ScramMechanism;
   readonly salt: Buffer;
   readonly iterations: number;
-  /** Of the password as `normalized` has it; absent if it is the same. */
+  /** The keys of the normalized password; absent if normalization does not change it. */
   readonly normalized?: ScramKeys;
 }
 
-/** Kafka's bounds, and its default for new credentials. */
+/** Kafka's limits. The minimum is also its default for new credentials. */
 export const MIN_ITERATIONS = 4096;
 export const MAX_ITERATIONS = 16_384;
 
@@ -37,10 +38,10 @@ export const hmac = (mechanism: ScramMechanism, key: Buffer, text: string | Buff
 export const hash = (mechanism: ScramMechanism, bytes: Buffer): Buffer =>
   createHash(hashOf(mechanism)).update(bytes).digest();
 
-/** The password as clients that prepare it have it (Unicode's form NFKC). */
+/** Normalizes a password to Unicode NFKC, as some clients do. */
 export const normalized = (password: string): string => password.normalize('NFKC');
 
-/** Hi() of the RFC, off the event loop. */
+/** The RFC's Hi() function, computed off the event loop. */
 export function saltedPassword(
   { mechanism, salt, iterations }: Pick<ScramCredential, 'mechanism' | 'salt' | 'iterations'>,
   password: string,
@@ -67,7 +68,7 @@ export async function makeScramCredential(
   return { mechanism, salt, iterations, ...(await keysOf(password)), ...more };
 }
 
-/** Whether this is the password, as it is or normalized. Takes as long for a wrong one as for the right one. */
+/** Whether the password matches, either as given or normalized. A wrong password takes as long as the right one. */
 export async function passwordMatches(credential: ScramCredential, password: string): Promise<boolean> {
   const { mechanism, storedKey } = credential;
   let matches = false;
@@ -90,7 +91,7 @@ export function formatScramCredential(credential: ScramCredential): string {
 const CREDENTIAL =
   /^salt=([\w+/=]+),stored_key=([\w+/=]+),server_key=([\w+/=]+),iterations=(\d+)(?:,nfkc_stored_key=([\w+/=]+),nfkc_server_key=([\w+/=]+))?$/;
 
-/** Undefined for a text that is none. */
+/** Returns undefined if the text is not a valid credential. */
 export function parseScramCredential(mechanism: ScramMechanism, text: string): ScramCredential | undefined {
   const [, salt, stored, server, count, otherStored, otherServer] = CREDENTIAL.exec(text) ?? [];
   const iterations = Number(count);

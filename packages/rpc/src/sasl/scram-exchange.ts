@@ -1,5 +1,6 @@
 /**
- * SCRAM's two steps (RFC 5802, RFC 7677), for both sides, without channel binding. Pure but for random numbers.
+ * The two steps of SCRAM (RFC 5802, RFC 7677) for client and server, without channel binding. Pure except for random
+ * numbers.
  *
  *   client  n,,n=USER,r=NONCE                 server  r=NONCE+MORE,s=SALT,i=ITERATIONS
  *   client  c=biws,r=NONCE+MORE,p=PROOF       server  v=SIGNATURE
@@ -10,11 +11,11 @@ import { hash, hmac, MAX_ITERATIONS, MIN_ITERATIONS, saltedPassword } from './sc
 import type { ScramCredential, ScramKeys, ScramMechanism } from './scram-credential.js';
 
 const NONCE = '[\\x21-\\x2b\\x2d-\\x7e]+';
-/** Each message may have more at its end, which is ignored, but signed. */
+/** A message may end with extensions, which are ignored but covered by the signature. */
 const EXTENSIONS = '(?:,[A-Za-z]+=[^,\\0]+)*';
 /**
- * `n` or `y`: a client that cannot bind to the channel, or could and knows that the server cannot. `a=` is who it wants to
- * be. Extensions are for others: Kafka's clients name delegation tokens by one.
+ * `n` means that the client does not support channel binding, and `y` that it does but knows that the server does not.
+ * `a=` is the authorization identity. Extensions are ignored; Kafka's clients use one to mark delegation tokens.
  */
 const CLIENT_FIRST = new RegExp(`^([ny],(?:a=([^,]+))?,)(n=([^,]*),r=(${NONCE})(?:,[^\\0]*)?)$`);
 const SERVER_FIRST = new RegExp(`^r=(${NONCE}),s=([A-Za-z0-9+/=]+),i=(\\d+)${EXTENSIONS}$`);
@@ -25,27 +26,27 @@ const makeNonce = (): string => randomBytes(18).toString('base64');
 
 export interface ClientFirst {
   readonly user: string;
-  /** `n,,`: it comes again in the second message, so that nobody has changed it on the way. */
+  /** The GS2 header, such as `n,,`. The second message repeats it to detect tampering. */
   readonly header: string;
-  /** Without the header: a part of what is signed. */
+  /** The message without the header, which is part of the signed data. */
   readonly bare: string;
   readonly nonce: string;
 }
 
 /**
- * `knownUser` counts, whatever the message says, where the protocol has named the user before. Throws
- * SASL_AUTHENTICATION_FAILED, as all of these do.
+ * If the protocol has already named the user, `knownUser` overrides the name in the message. Like the other functions
+ * here, it throws SASL_AUTHENTICATION_FAILED.
  */
 export function readClientFirst(message: string, knownUser?: string): ClientFirst {
   const [, header, wanted, bare, name = '', nonce] = CLIENT_FIRST.exec(message) ?? [];
   if (header === undefined || bare === undefined || nonce === undefined) throw notAuthenticated();
   const user = knownUser ?? nameFrom(name);
-  // Nobody logs in for others.
+  // Authenticating as another user is not supported.
   if (wanted !== undefined && nameFrom(wanted) !== user) throw notAuthenticated();
   return { user, header, bare, nonce };
 }
 
-/** In a name `=2C` is a comma and `=3D` an equals sign; the RFC has any other one refused. */
+/** In a name, `=2C` is a comma and `=3D` an equals sign. The RFC requires rejecting any other use of `=`. */
 function nameFrom(text: string): string {
   if (text === '' || /=(?!2C|3D)/.test(text)) throw notAuthenticated();
   return text.replaceAll('=2C', ',').replaceAll('=3D', '=');
@@ -59,7 +60,7 @@ export function serverFirst(
   return `r=${nonce}${more},s=${salt.toString('base64')},i=${iterations}`;
 }
 
-/** The server's last message, if the proof is right. Without `header` it is that of a client that asks for nothing more. */
+/** Verifies the proof and returns the server's final message. Without `header`, it expects `n,,` or `y,,`. */
 export function serverFinal(
   credential: ScramCredential,
   exchange: { readonly header?: string; readonly clientFirstBare: string; readonly serverFirst: string },
@@ -101,7 +102,8 @@ export class ScramClient {
   async final(answer: string): Promise<string> {
     const [, nonce, salt, iterationsText] = SERVER_FIRST.exec(answer) ?? [];
     const iterations = Number(iterationsText);
-    // A false server must not choose its nonce, nor make the password easy to guess or the client busy for long.
+    // A rogue server must not choose the whole nonce, or an iteration count that weakens the password or stalls the
+    // client.
     const isFair = iterations >= MIN_ITERATIONS && iterations <= MAX_ITERATIONS;
     if (nonce === undefined || salt === undefined || !nonce.startsWith(this.nonce) || !isFair) throw notAuthenticated();
     const { mechanism } = this;
@@ -114,7 +116,7 @@ export class ScramClient {
     return `${withoutProof},p=${proof.toString('base64')}`;
   }
 
-  /** Throws unless the server knows the credential too. */
+  /** Throws unless the server has proved that it also knows the credential. */
   check(answer: string): void {
     const [signature] = answer.split(',', 1);
     if (this.#serverSignature === undefined || signature !== `v=${this.#serverSignature}`) throw notAuthenticated();

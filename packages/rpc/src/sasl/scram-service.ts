@@ -1,13 +1,14 @@
 /**
- * AuthenticationService: SCRAM in two calls that end in a token for `authorization: Bearer`, and the list of users. Also the
- * mechanism that accepts those tokens, and SCRAM for connections, which need no token.
+ * AuthenticationService: a two-call SCRAM exchange that issues a token for `authorization: Bearer`, and the list of
+ * users. This module also provides the mechanism that accepts those tokens, and SCRAM for connections, which need no
+ * token.
  *
- * A token is signed with a key derived from its user's credential, which every node has from the metadata log. So it is
- * valid at every node, until the password changes or the user is deleted.
+ * A token is signed with a key derived from its user's credential, which every node has from the metadata log. It is
+ * therefore valid at every node, until the password changes or the user is deleted.
  *
- * The two calls may reach different nodes: the client carries the first two messages as `state`. The state needs no
- * signature, because the client's proof covers both messages, and the server's nonce includes the time of the first step.
- * It must not be signed with a key derived from the credential: anyone could then guess the password offline.
+ * The two calls may reach different nodes, so the client carries the first two messages as `state`. The state needs no
+ * signature, because the client's proof covers both messages, and the server's nonce includes the time of the first
+ * step. It must not be signed with a key derived from the credential: anyone could then guess the password offline.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -23,7 +24,7 @@ import { MIN_ITERATIONS, SCRAM_MECHANISMS } from './scram-credential.js';
 import type { ScramCredential, ScramMechanism } from './scram-credential.js';
 import { readClientFirst, serverFinal, serverFirst } from './scram-exchange.js';
 
-/** Users of the metadata log, all of them. */
+/** Adds enumeration of all users in the metadata log. */
 export interface ScramDirectory extends ScramUsers {
   users(): Iterable<string>;
 }
@@ -31,13 +32,13 @@ export interface ScramDirectory extends ScramUsers {
 export interface ScramServiceOptions {
   readonly users: ScramDirectory;
   readonly mechanisms: readonly ScramMechanism[];
-  /** Takes tickets, where GSSAPI is enabled. */
+  /** Accepts Kerberos tickets, if GSSAPI is enabled. */
   readonly kerberos?:
     | { accept(ticket: string): Promise<{ message: string; token: string; lifetimeMs: number }> }
     | undefined;
   /** Epoch milliseconds. */
   readonly now?: () => number;
-  /** A call that wanted to log in has failed; `user`: who it said to be, if it got as far. */
+  /** Called when an authentication call fails. `user` is the claimed user name, if the exchange got that far. */
   readonly onRefused?: (user?: string) => void;
 }
 
@@ -87,7 +88,7 @@ export class ScramService implements Mechanism {
 
   readonly takes = (value: string): boolean => value.startsWith(PREFIX);
 
-  /** A token that was given after the second step, here or at another node. */
+  /** Verifies a token that this or another node issued after the second step. */
   async authenticate(value: string): Promise<Identity> {
     const [, body = '', signature = ''] = value.split('.');
     const { user, mechanism, until } = read<Token>(body);
@@ -99,7 +100,7 @@ export class ScramService implements Mechanism {
     return { ...provedBy(this.options.users, user), isValid };
   }
 
-  /** What the server must remember stays with the connection. */
+  /** SCRAM for a connection, which keeps the exchange's state on the server. */
   login(mechanism: ScramMechanism): SaslMechanism {
     const { users } = this.options;
     const begin = (knownUser?: string): SaslExchange => {
@@ -157,7 +158,7 @@ export class ScramService implements Mechanism {
         `The SCRAM exchange has expired: its first step was ${ageMs} ms ago, and the limit is ${STEP_MS} ms. Start again, and check that the clocks of the nodes agree.`,
       );
     }
-    // Of a user that does not exist the proof is checked as well, so that the answer takes as long.
+    // Check the proof even for an unknown user, to keep the timing constant.
     const text = serverFinal(credential ?? unknown(step.mechanism), step, message);
     if (credential === undefined) throw notAuthenticated();
     return { text, credential };
@@ -202,7 +203,7 @@ export class ScramService implements Mechanism {
     return this.options.users.credentialsOf(user).find((one) => one.mechanism === mechanism);
   }
 
-  /** A user that does not exist has the same salt each time, as one that does. */
+  /** Gives an unknown user a stable salt, just as a real user has. */
   #imagined(user: string): Pick<ScramCredential, 'salt' | 'iterations'> {
     return {
       salt: createHmac('sha256', this.#secret).update(user).digest().subarray(0, 16),
@@ -248,7 +249,7 @@ function read<T extends object>(body: string): T {
     const value: unknown = JSON.parse(Buffer.from(body, 'base64url').toString('utf8'));
     if (typeof value === 'object' && value !== null) return value as T;
   } catch {
-    // No JSON.
+    // Not valid JSON.
   }
   throw notAuthenticated();
 }

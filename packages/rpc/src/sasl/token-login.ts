@@ -1,6 +1,6 @@
 /**
- * Logs a client in, by SCRAM, Kerberos or at an authorization server, and gives its calls the token that comes of it.
- * One token serves all nodes; it is renewed when half of its time is over, while calls go on with the one before.
+ * Authenticates a client with SCRAM, Kerberos or an authorization server, and adds the resulting token to its calls.
+ * One token is valid at all nodes. It is renewed after half of its lifetime, while calls continue to use the old one.
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, ClientInterceptor, ServiceClient } from '../types.js';
@@ -19,7 +19,7 @@ interface Token {
   readonly endsAt: number;
 }
 
-/** Resolves with the token, and for how long it holds. */
+/** Resolves with the token and its lifetime. */
 type LogIn = (
   service: ServiceClient<v1.AuthenticationServiceDefinition>,
 ) => Promise<Pick<v1.AuthenticateResponse, 'token' | 'lifetimeMs'>>;
@@ -73,14 +73,14 @@ export function scramLogin(
     try {
       return await logInWith(service, password);
     } catch (error) {
-      // Credentials of earlier releases are those of the normalized password alone.
+      // Credentials from earlier releases match only the normalized password.
       if (other === password || toBarnabasError(error).errorName !== 'SASL_AUTHENTICATION_FAILED') throw error;
       return await logInWith(service, other);
     }
   });
 }
 
-/** With the ticket that `kinit` has got for this process. `service`: sasl.kerberos.service.name. */
+/** Authenticates with the ticket that `kinit` obtained for this process. `service` is sasl.kerberos.service.name. */
 export function kerberosLogin(service: string, library: KerberosLibrary = loadKerberos()): TokenLogin {
   const name = hostBased(service);
   return new TokenLogin(async (authentication) => {

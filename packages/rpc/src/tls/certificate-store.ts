@@ -1,10 +1,10 @@
 /**
- * The certificates of one listener or client, from PEM text or from PEM files that are read again while they are in
- * use. Servers and channels take renewed certificates for their next connections; open ones go on.
+ * The certificates of one listener or client, from PEM text or from PEM files that are reloaded periodically. Servers
+ * and channels use renewed certificates for new connections; existing connections are unaffected.
  *
  * Invariants:
- *   CS1  `current` is always usable: its certificate belongs to its key and had not expired when it was read
- *   CS2  files that are broken, half written or expired change nothing; they are reported once, until they change
+ *   CS1  `current` is always usable: its certificate matches its key and had not expired when it was read
+ *   CS2  invalid, partly written or expired files are ignored, and are reported once until they change
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { readTextFile } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 import { pemsIn } from './pem.js';
 
-/** Where certificates come from; text wins over a file. */
+/** The sources of certificates. Inline text takes precedence over a file. */
 export interface CertificateSources {
   /**
    * A PEM file with the private key and the certificate, followed by its chain (Kafka's ssl.keystore.location); or a
@@ -30,13 +30,13 @@ export interface CertificateSources {
   readonly key?: string | undefined;
   /** Decrypts the private key (ssl.key.password). */
   readonly keyPassword?: string | undefined;
-  /** A PEM file of the authorities to trust (ssl.truststore.location); the system's if there is none. */
+  /** A PEM file of trusted CAs (ssl.truststore.location). Defaults to the system's. */
   readonly truststoreLocation?: string | undefined;
-  /** PEM text of the authorities to trust (ssl.truststore.certificates). */
+  /** PEM text of the trusted CAs (ssl.truststore.certificates). */
   readonly truststoreCertificates?: string | undefined;
 }
 
-/** What a TLS context is made of, as PEM. */
+/** The inputs of a TLS context, as PEM. */
 export interface TlsMaterial {
   readonly ca?: Buffer | undefined;
   readonly cert?: Buffer | undefined;
@@ -51,7 +51,7 @@ export interface CertificateStoreOptions {
   readonly logger?: Logger | undefined;
   readonly metrics?: Metrics | undefined;
   readonly timers?: Timers | undefined;
-  /** How often files are looked at. Default 10,000. */
+  /** Interval between file checks. Default 10,000. */
   readonly refreshMs?: number | undefined;
 }
 
@@ -61,14 +61,14 @@ const WARN_DAYS = 14;
 
 interface Loaded {
   readonly material: TlsMaterial;
-  /** Epoch milliseconds; undefined without a certificate of its own. */
+  /** Epoch milliseconds; undefined if there is no certificate. */
   readonly expiresAt: number | undefined;
   readonly digest: string;
 }
 
 export class CertificateStore {
   #loaded: Loaded;
-  /** Of what was refused last, so that it is reported once. */
+  /** The last load error, kept so that it is reported only once. */
   #refused: string | undefined;
   #timer: Timer | undefined;
   #closed = false;
@@ -77,7 +77,7 @@ export class CertificateStore {
   readonly #daysLeft: Gauge | undefined;
   readonly #logger: Logger;
 
-  /** Throws INVALID_CONFIG, with the reason, for certificates that cannot be used. */
+  /** Throws INVALID_CONFIG, with the reason, if the certificates cannot be used. */
   constructor(private readonly options: CertificateStoreOptions) {
     this.#logger = options.logger ?? silentLogger;
     this.#loaded = load(options.sources);
@@ -94,18 +94,18 @@ export class CertificateStore {
     return this.#loaded.material;
   }
 
-  /** Epoch milliseconds at which the certificate in use ends; undefined without one. */
+  /** The expiry of the current certificate in epoch milliseconds; undefined if there is none. */
   get expiresAt(): number | undefined {
     return this.#loaded.expiresAt;
   }
 
-  /** Calls back after each renewal. Returns what ends that. */
+  /** Calls the listener after each renewal. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Looks at the files now. */
+  /** Reloads the files immediately. */
   refresh(): void {
     this.#tellDaysLeft();
     let loaded: Loaded;
@@ -198,7 +198,7 @@ function read(path: string, name: string): string {
   }
 }
 
-/** The end of the certificate's life. Throws for what TLS would refuse. */
+/** Validates the material and returns the certificate's expiry. Throws if TLS would reject it. */
 function checked(material: TlsMaterial): number | undefined {
   let expiresAt: number | undefined;
   try {

@@ -5,7 +5,7 @@ export type TlsVersion = 'TLSv1.2' | 'TLSv1.3';
 export const TLS_VERSIONS: readonly TlsVersion[] = ['TLSv1.2', 'TLSv1.3'];
 
 /**
- * All that HTTP/2 allows (RFC 9113, appendix A) and Node.js has without further settings, and what OpenSSL calls them.
+ * All suites that HTTP/2 allows (RFC 9113, appendix A) and Node.js supports by default, mapped to their OpenSSL names.
  */
 const SUITES = {
   TLS_AES_256_GCM_SHA384: 'TLS_AES_256_GCM_SHA384',
@@ -25,18 +25,18 @@ export const CIPHER_SUITES = Object.keys(SUITES) as [CipherSuite, ...CipherSuite
 export interface TlsChoice {
   /** Default: TLS 1.2 and 1.3. */
   readonly versions?: readonly TlsVersion[] | undefined;
-  /** Default: those that Node.js takes. */
+  /** Defaults to Node.js's default suites. */
   readonly cipherSuites?: readonly CipherSuite[] | undefined;
 }
 
 export interface TlsRange {
   readonly minVersion: TlsVersion;
   readonly maxVersion: TlsVersion;
-  /** In OpenSSL's names. */
+  /** The suites, by their OpenSSL names. */
   readonly ciphers?: string;
 }
 
-/** A version for which no suite is named is not spoken. Throws INVALID_CONFIG where none is left. */
+/** Disables any TLS version for which no suite is listed. Throws INVALID_CONFIG if no version remains. */
 export function tlsRange({ versions = TLS_VERSIONS, cipherSuites = [] }: TlsChoice): TlsRange {
   const isUsed = (version: TlsVersion): boolean =>
     versions.includes(version) &&

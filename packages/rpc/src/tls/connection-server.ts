@@ -1,8 +1,8 @@
 /**
- * A port for a protocol of its own, beside gRPC: connections come by TLS, without it, or by both, and count towards the
- * same limits as those of gRPC. Each is handed over once it is known who is at its other end.
+ * A server for protocols other than gRPC. It accepts TLS connections, plaintext connections or both, which count toward
+ * the same limits as gRPC's. Each connection is handed over once its peer is identified.
  *
- * Renewed certificates are for the next connections; open ones go on.
+ * Renewed certificates apply to new connections; existing ones are unaffected.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -21,22 +21,24 @@ import { distinguishedName } from './principal-mapper.js';
 
 export interface ConnectionServerOptions {
   readonly tls?: ListenerTls | undefined;
-  /** Which connections are taken, and when. */
+  /** Decides which connections are accepted, and when. */
   readonly gate?: ConnectionGate | undefined;
-  /** At once; further ones are closed as they come. */
+  /** Maximum number of concurrent connections. Additional ones are closed immediately. */
   readonly maxConnections?: number | undefined;
-  /** Clients ask for TLS by messages of their protocol: each connection is handed over without it, and `secure` begins it. */
+  /**
+   * Clients request TLS within their protocol. Each connection is handed over as plaintext, and `secure` upgrades it.
+   */
   readonly isAskedForTls?: boolean | undefined;
   readonly logger: Logger;
   readonly onConnection: (socket: Socket, peer: PeerFacts) => void;
 }
 
-/** A TLS handshake, or the first byte where it tells whether one comes, takes no longer. */
+/** The timeout for a TLS handshake, and for the first byte if that decides whether TLS is used. */
 const HANDSHAKE_MS = 30_000;
-/** Clients try again several times a second: one line for each host in this time. */
+/** Clients retry several times per second, so log at most one line per host in this interval. */
 const QUIET_MS = 60_000;
 const MAX_REMEMBERED_HOSTS = 1_000;
-/** The type of a TLS record that begins a handshake (RFC 8446, 5.1). No other protocol here begins with it. */
+/** The type of a TLS handshake record (RFC 8446, 5.1). No other supported protocol begins with this byte. */
 const TLS_HANDSHAKE = 22;
 
 export class ConnectionServer {
@@ -54,7 +56,7 @@ export class ConnectionServer {
     if (tls !== undefined) this.#tls = this.#serveTls(tls);
   }
 
-  /** Resolves with the port. Rejects with INVALID_CONFIG where it cannot be had. */
+  /** Resolves with the port. Rejects with INVALID_CONFIG if it cannot be bound. */
   async listen(host: string, port: number): Promise<number> {
     this.#server.listen(port, hostToListenOn(host));
     try {
@@ -62,7 +64,7 @@ export class ConnectionServer {
     } catch (error) {
       throw new BarnabasError('INVALID_CONFIG', `cannot listen on ${host}:${port}: ${String(error)}`);
     }
-    // Without descriptors for another connection, for example.
+    // For example, the process has run out of file descriptors.
     this.#server.on('error', (error) =>
       this.options.logger.warn('A client could not connect', { action: 'look at the limits of the process', error }),
     );
@@ -70,14 +72,14 @@ export class ConnectionServer {
   }
 
   /**
-   * Begins TLS over a connection that was handed over without it, which is handed over again then. Nothing that came before
-   * may be left unread: it would count as sent by TLS. False where the listener has none.
+   * Upgrades a plaintext connection to TLS, after which it is handed over again. All earlier bytes must have been read,
+   * or they would be treated as sent over TLS. Returns false if the listener has no TLS.
    */
   secure(socket: Socket): boolean {
     return this.#tls?.emit('connection', socket) ?? false;
   }
 
-  /** Breaks off every connection. */
+  /** Stops listening and aborts every connection. */
   close(): void {
     this.#stopRenewing?.();
     this.#server.close();
@@ -106,7 +108,7 @@ export class ConnectionServer {
         secure.emit('connection', socket);
         return;
       }
-      // While a cluster moves to TLS: who must still be moved.
+      // During a migration to TLS, this shows which hosts still use plaintext.
       const { address } = peerOf(socket);
       if (this.#isToldNow(address)) this.options.logger.info('A host has connected without TLS', { host: address });
       this.#handOver(socket);
@@ -128,7 +130,7 @@ export class ConnectionServer {
     });
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
       const { address } = peerOf(socket);
-      // Probes of balancers connect and leave.
+      // Load balancer probes connect and disconnect immediately.
       const hasLeft = error.code === 'ECONNRESET';
       if (!hasLeft && this.#isToldNow(address)) {
         this.options.logger.warn('A client could not connect by TLS', {
@@ -166,7 +168,7 @@ function peerOf(socket: Socket): PeerFacts {
   return { address, ...certificateFacts(socket) };
 }
 
-/** What the certificate of the other end says; nothing without one. */
+/** Returns the subject and trust status of the peer's certificate, if it has one. */
 export function certificateFacts(socket: object): Pick<PeerFacts, 'certificate'> {
   const { encrypted, authorized } = socket as Partial<TLSSocket>;
   const certificate = encrypted === true ? (socket as TLSSocket).getPeerX509Certificate() : undefined;

@@ -1,8 +1,8 @@
 /**
- * TLS for servers and channels of grpc-js, with certificates that may be renewed while they are in use: each new
- * connection takes what the store has then.
+ * TLS credentials for grpc-js servers and channels that support certificate renewal: each new connection uses the
+ * store's current certificates.
  *
- * Beyond grpc-js's public API: the abstract methods of its credentials, which begin with an underscore.
+ * This relies on grpc-js internals: the abstract methods of its credentials classes, which begin with an underscore.
  */
 import { isIP } from 'node:net';
 import type { Socket } from 'node:net';
@@ -14,35 +14,35 @@ import type { TlsMaterial } from './certificate-store.js';
 import { tlsRange } from './cipher-suites.js';
 import type { TlsChoice } from './cipher-suites.js';
 
-/** What credentials need of a CertificateStore. */
+/** The part of CertificateStore that credentials use. */
 export interface CertificateSource {
   readonly current: TlsMaterial;
-  /** Calls back after each renewal. Returns what ends that. */
+  /** Calls the listener after each renewal. Returns a function that removes it. */
   onChange(listener: () => void): () => void;
 }
 
 /** Kafka's ssl.client.auth. */
 export type ClientAuth = 'none' | 'requested' | 'required';
 
-/** How a server speaks TLS. */
+/** A server's TLS settings. */
 export interface ListenerTls extends TlsChoice {
   readonly certificates: CertificateSource;
   /** Default `none`. */
   readonly clientAuth?: ClientAuth | undefined;
-  /** Takes connections without TLS on the same port too, while a cluster moves to TLS. Default: false. */
+  /** Also accept plaintext connections on the same port, during a migration to TLS. Default false. */
   readonly acceptsPlaintext?: boolean | undefined;
 }
 
-/** How a client speaks TLS. */
+/** A client's TLS settings. */
 export interface ChannelTls extends TlsChoice {
   readonly certificates: CertificateSource;
-  /** The name that the server's certificate must have, where it is not the one in the address. */
+  /** The name expected in the server's certificate, if it differs from the address. */
   readonly serverName?: string | undefined;
-  /** False: any name in the server's certificate will do (Kafka's empty ssl.endpoint.identification.algorithm). */
+  /** False disables host name verification, like an empty ssl.endpoint.identification.algorithm in Kafka. */
   readonly checkHostName?: boolean | undefined;
 }
 
-/** Of the certificates in use now. */
+/** Returns the secure context options for the current certificates. */
 export function contextOptions(tls: TlsChoice & { readonly certificates: CertificateSource }): SecureContextOptions {
   return { ...tls.certificates.current, ...tlsRange(tls) };
 }
@@ -96,7 +96,7 @@ export class RenewableChannelCredentials extends ChannelCredentials {
       const tlsSocket = connect({
         socket,
         secureContext: this.#secureContext(),
-        // A name that the server may choose its certificate by; an address is none (RFC 6066).
+        // SNI lets the server choose its certificate. It must be a host name, not an IP address (RFC 6066).
         ...(isIP(serverName) === 0 ? { servername: serverName } : {}),
         checkServerIdentity: (_host, certificate) =>
           checkHostName ? checkServerIdentity(serverName, certificate) : undefined,
@@ -115,7 +115,7 @@ export class RenewableChannelCredentials extends ChannelCredentials {
     });
   }
 
-  /** Made once for each renewal: making one reads all the system's authorities. */
+  /** Cached until the next renewal, because creating a context reads all the system's CAs. */
   #secureContext(): SecureContext {
     const { current } = this.tls.certificates;
     if (this.#context === undefined || this.#material !== current) {

@@ -1,13 +1,13 @@
 /**
- * The principal of a client certificate: its subject as RFC 2253 writes it, changed by Kafka's
- * ssl.principal.mapping.rules (KIP-371): `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first
- * rule whose pattern matches the whole subject, in our spelling or in Kafka's, decides.
+ * Maps a client certificate to a principal by applying Kafka's ssl.principal.mapping.rules (KIP-371) to its RFC 2253
+ * subject. Rules are `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first rule whose pattern
+ * matches the whole subject, in our spelling or Kafka's, applies.
  */
 import { toKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 
 interface Rule {
-  /** Undefined for DEFAULT, which takes every subject as it is. */
+  /** Undefined for DEFAULT, which accepts every subject unchanged. */
   readonly pattern: RegExp | undefined;
   readonly replacement: string;
   readonly letters: '' | 'L' | 'U';
@@ -23,7 +23,7 @@ export class PrincipalMapper {
     this.#rules = parseRules(text);
   }
 
-  /** `User:name` for the subject of a certificate. Throws SASL_AUTHENTICATION_FAILED where no rule takes it. */
+  /** Returns `User:name` for a certificate's subject. Throws SASL_AUTHENTICATION_FAILED if no rule matches. */
   principalOf(subject: string): string {
     for (const { pattern, replacement, letters } of this.#rules) {
       const match = pattern?.exec(subject) ?? pattern?.exec(toKafkaSpelling(subject));
@@ -74,7 +74,7 @@ function expand(replacement: string, match: RegExpExecArray): string {
   );
 }
 
-/** RFC 2253 from what Node's X509Certificate gives: one attribute a line, the most general first. */
+/** Converts a subject from Node's X509Certificate (one attribute per line, most general first) to RFC 2253 form. */
 export function distinguishedName(subject: string): string {
   return subject
     .split('\n')
