@@ -4,8 +4,8 @@
  *
  * Invariants:
  *   MCO1  one commit is in flight at a time, so commits are never reordered
- *   MCO2  a position is committed under the life in which it was requested (PartitionProgress): one from before a rewind
- *         never undoes a later commit, and one from after a rewind is never mistaken for a stale one
+ *   MCO2  a position is committed under the life in which it was requested (PartitionProgress): one from before a
+ *         rewind never undoes a later commit, and one from after a rewind is never mistaken for a stale one
  *   MCO3  each requester is notified exactly once, unless it withdraws
  */
 import type { BarnabasError } from '@barnabas/protocol';
