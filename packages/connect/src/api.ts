@@ -1,29 +1,28 @@
 /**
- * The interface between the Connect runtime and connectors. A connector package's module exports
- * `connectors`, a `ConnectorModule['connectors']`: class name (the value of `connector.class`) to Connector.
+ * The interface between the Connect runtime and connectors. A connector package exports `connectors`, of type
+ * `ConnectorModule['connectors']`, which maps each class name (the value of `connector.class`) to a Connector.
  *
- * Values cross the border of a task as plain data, so that a task can run in a thread of its own:
- * int64 values are bigint or safe numbers, bytes are Uint8Array, structs and maps are plain objects. A number of JSON
- * without a schema, of which a double would lose digits, is an object of the class Number whose text is exact.
- * Logical types are known by the schema's name: org.apache.kafka.connect.data.Timestamp, Date and Time
- * are a JavaScript Date, Decimal is a string.
+ * Tasks exchange values as plain data, so that a task can run in its own thread: int64 values are bigints or safe
+ * integers, bytes are Uint8Arrays, and structs and maps are plain objects. A schemaless JSON number that would lose
+ * digits as a double is a Number object whose string form is exact. Logical types are identified by schema name:
+ * org.apache.kafka.connect.data.Timestamp, Date and Time are JavaScript Dates, and Decimal is a string.
  */
 
-/** A connector's or task's configuration: text values, as in Kafka Connect. Secrets are resolved already. */
+/** The configuration of a connector or task. Values are strings, as in Kafka Connect, with secrets already resolved. */
 export type ConnectorConfig = Readonly<Record<string, string>>;
 
 export type ConfigType = 'string' | 'int' | 'long' | 'double' | 'boolean' | 'list' | 'password' | 'class';
 
-/** One configuration key, described once: for validation, defaults, the REST interface and the docs. */
+/** The definition of a configuration key, used for validation, defaults, the REST API and the documentation. */
 export interface ConfigKey {
   readonly name: string;
-  /** The text must parse as this type. A `password` is never shown by REST, status or logs. */
+  /** The type that the value must parse as. A `password` never appears in REST responses, statuses or logs. */
   readonly type: ConfigType;
-  /** Given to the connector when the key is not set. Absent: the key is required. */
+  /** The value used when the key is not set. A key without a default is required. */
   readonly default?: string;
   readonly importance: 'high' | 'medium' | 'low';
   readonly documentation: string;
-  /** Gets the parsed value (boolean, number, string, string[]) and returns what is wrong with it, in words. */
+  /** Receives the parsed value (boolean, number, string or string[]) and returns an error message if it is invalid. */
   readonly validate?: (value: unknown, config: ConnectorConfig) => string | undefined;
 }
 
@@ -46,7 +45,7 @@ export interface SchemaField {
   readonly schema: Schema;
 }
 
-/** Kafka Connect's data model: a schema beside a plain value. No schema: a JSON-like value. */
+/** A schema in Kafka Connect's data model, which accompanies a plain value. A value without a schema is JSON-like. */
 export interface Schema {
   readonly type: SchemaType;
   /** The value may be null or undefined. */
@@ -56,11 +55,11 @@ export interface Schema {
   readonly version?: number;
   readonly doc?: string;
   readonly default?: unknown;
-  /** Of a struct. */
+  /** The fields of a struct. */
   readonly fields?: readonly SchemaField[];
-  /** Of a map. */
+  /** The key schema of a map. */
   readonly keys?: Schema;
-  /** Of a map or an array. */
+  /** The schema of a map's values or an array's elements. */
   readonly values?: Schema;
   readonly parameters?: Readonly<Record<string, string>>;
 }
@@ -71,40 +70,44 @@ export interface ConnectHeader {
   readonly schema?: Schema;
 }
 
-/** Names a part of the source (a file, a table) or a position in it. JSON-like; the names are the connector's. */
+/**
+ * Identifies a source partition (such as a file or table) or an offset in it. JSON-like, with connector-defined fields.
+ */
 export type SourcePosition = Readonly<Record<string, unknown>>;
 
 export interface SourceRecord {
   readonly sourcePartition: SourcePosition;
-  /** Where to go on after this record. */
+  /** The position from which to resume after this record. */
   readonly sourceOffset: SourcePosition;
   readonly topic: string;
-  /** Absent: chosen by the key. */
+  /** The target partition. If omitted, it is chosen from the key. */
   readonly partition?: number;
   readonly timestampMs?: number;
   readonly keySchema?: Schema;
   readonly key?: unknown;
   readonly valueSchema?: Schema;
-  /** undefined or null: a tombstone. */
+  /** The value, or undefined or null for a tombstone. */
   readonly value?: unknown;
   readonly headers?: readonly ConnectHeader[];
-  /** Only the offset is stored: the source has moved on without anything for a topic. */
+  /** Stores only the offset. Use it when the source has advanced without producing a record. */
   readonly isOffsetOnly?: boolean;
-  /** Why there is no record, though the source has something: errors.tolerance says whether it is passed over. */
+  /** The reason why source data could not become a record. errors.tolerance determines whether it is skipped. */
   readonly error?: Error;
 }
 
 export interface SinkRecord {
   readonly topic: string;
   readonly partition: number;
-  /** Where it was read, whatever transforms made of `topic` and `partition`: offsets belong to this place. */
+  /**
+   * The partition that the record was read from, before transforms changed `topic` or `partition`. Offsets refer to it.
+   */
   readonly original: TopicPartition;
   readonly offset: bigint;
   readonly timestampMs: number;
   readonly keySchema?: Schema;
   readonly key?: unknown;
   readonly valueSchema?: Schema;
-  /** undefined or null: a tombstone. */
+  /** The value, or undefined or null for a tombstone. */
   readonly value?: unknown;
   readonly headers: readonly ConnectHeader[];
 }
@@ -123,18 +126,21 @@ interface TaskContext {
 }
 
 export interface SourceTaskContext extends TaskContext {
-  /** The last committed offset of each source partition, in the order asked; undefined: none yet. */
+  /** Returns the last committed offset of each source partition, in the order given, or undefined if it has none. */
   offsets(partitions: readonly SourcePosition[]): Promise<readonly (SourcePosition | undefined)[]>;
-  /** There is something new in the source: `taskConfigs` is asked again. Tasks go on if it answers the same. */
+  /**
+   * Asks the runtime to call `taskConfigs` again because the source changed. Tasks keep running if the result is the
+   * same.
+   */
   requestTaskReconfiguration?(): void;
 }
 
-/** Copies from the source. Calls never overlap, except `stop`, which may come during `poll`. */
+/** A task that reads from an external system. Calls never overlap, except that `stop` may be called during `poll`. */
 export interface SourceTask {
   start(config: ConnectorConfig, context: SourceTaskContext): Promise<void>;
-  /** Waits for data, at the latest until the signal is aborted. An empty answer means: nothing yet. */
+  /** Waits for data, but no longer than until the signal is aborted. Returns an empty array if there is no data yet. */
   poll(): Promise<readonly SourceRecord[]>;
-  /** The record and its offset are in the log. */
+  /** Called once the record and its offset have been written to the log. */
   commit?(record: SourceRecord): Promise<void>;
   stop(): Promise<void>;
 }
@@ -146,8 +152,8 @@ export interface TopicPartition {
 
 export interface GivenPartition extends TopicPartition {
   /**
-   * A topic that was deleted and made anew has another. A target that keeps offsets keeps this with them: those of the old
-   * topic say nothing of the new one. Absent: not known.
+   * The topic id, if known. It changes when a topic is deleted and recreated. A target system that stores offsets
+   * should store the id with them, because offsets of the old topic do not apply to the new one.
    */
   readonly topicId?: string;
 }
@@ -158,39 +164,45 @@ export interface TopicPartitionOffset extends TopicPartition {
 }
 
 export interface SinkTaskContext extends TaskContext {
-  /** Hands over a record that the target refuses: to the dead-letter topic, by errors.tolerance. Throws under `none`. */
+  /**
+   * Reports a record that the target system rejected. It goes to the dead letter queue if errors.tolerance allows that.
+   * Throws if errors.tolerance is `none`.
+   */
   report(record: SinkRecord, error: Error): Promise<void>;
-  /** Reads on from these offsets. In `open`: for a target that keeps the offsets itself. */
+  /** Resumes consumption from these offsets. Call it in `open` if the target system stores the offsets itself. */
   seek(to: readonly TopicPartitionOffset[]): void;
-  /** The target has the record: should `put` fail later, it is not handed over again. */
+  /** Marks a record as written to the target system, so that it is not redelivered if `put` fails later. */
   taken?(record: SinkRecord): void;
 }
 
-/** Copies to the target. Calls never overlap. */
+/** A task that writes to an external system. Calls never overlap. */
 export interface SinkTask {
   start(config: ConnectorConfig, context: SinkTaskContext): Promise<void>;
-  /** The task now reads these partitions; `put` follows only afterwards. */
+  /** Called when partitions are assigned to the task, before `put` receives their records. */
   open?(partitions: readonly GivenPartition[]): Promise<void>;
-  /** The task no longer reads these partitions. `flush` was called before, unless the partitions were lost. */
+  /** Called when partitions are revoked from the task. `flush` is called first, unless the partitions were lost. */
   close?(partitions: readonly TopicPartition[]): Promise<void>;
   /**
-   * Records of one partition come in the order of their offsets. May keep them until `flush`. After an error with
-   * `retriable: true` it is called again with those that were neither taken nor reported.
+   * Receives records, in offset order within each partition. The task may buffer them until `flush`. After an error
+   * with `retriable: true`, `put` is called again with the records that were passed to neither `taken` nor `report`.
    */
   put(records: readonly SinkRecord[]): Promise<void>;
-  /** Returns the offsets below which everything is safe in the target; nothing returned: all that was put. */
+  /**
+   * Returns the offsets below which all records are durable in the target system. Returning nothing covers all records
+   * passed to `put`.
+   */
   flush?(): Promise<readonly TopicPartitionOffset[] | void>;
   stop(): Promise<void>;
 }
 
-/** What a package gives for one `connector.class`. It holds no state: state belongs to tasks. */
+/** The implementation of one `connector.class`. A connector is stateless: state belongs to its tasks. */
 export interface Connector {
   readonly type: 'source' | 'sink';
   readonly version: string;
   readonly config: readonly ConfigKey[];
   /** Matches keys that the connector reads but `config` cannot list, such as one per table. Others are reported as unknown. */
   readonly dynamicKeys?: RegExp;
-  /** Divides the work into at most maxTasks tasks. Gets the configuration with defaults filled in. */
+  /** Splits the work into at most `maxTasks` task configurations. `config` includes default values. */
   taskConfigs(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]>;
   createTask(): SourceTask | SinkTask;
 }

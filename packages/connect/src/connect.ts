@@ -1,4 +1,4 @@
-/** A Connect worker with its REST interface: what a program or the command line starts. */
+/** A Connect worker together with its REST API: the entry point for applications and the CLI. */
 import { consoleLogger } from '@barnabas/client';
 import type { Logger, Metrics } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
@@ -18,21 +18,24 @@ import { Operations } from './worker/operations.js';
 import { Worker } from './worker/worker.js';
 
 export interface ConnectOptions {
-  /** Kafka Connect's keys of a worker. */
+  /** The worker configuration, using Kafka Connect's keys. */
   readonly config?: ConnectorConfig;
-  /** Shares its connectors with the other workers of `group.id`. Default true; otherwise connectors end with the worker. */
+  /**
+   * Whether to share connectors with the other workers in `group.id`. If false, connectors last only as long as the
+   * worker. Default: true.
+   */
   readonly isDistributed?: boolean;
-  /** Connectors of this program, by class name, beside those of plugin.path. */
+  /** Connectors defined by the application, by class name, in addition to those in plugin.path. */
   readonly connectors?: ConnectorModule['connectors'];
-  /** Packages or modules with connectors, beside plugin.path. */
+  /** Packages or modules to load connectors from, in addition to plugin.path. */
   readonly modules?: readonly string[];
-  /** How to reach the cluster; default as `config` says. */
+  /** Cluster connection settings. Default: derived from `config`. */
   readonly client?: ClientSettings;
-  /** Default: warnings on standard error. */
+  /** The logger. By default, warnings are written to standard error. */
   readonly logger?: Logger;
-  /** What `GET /metrics` shows beside the worker's own; default nothing. */
+  /** Metrics that `GET /metrics` serves in addition to the worker's own. Default: none. */
   readonly metrics?: Metrics & MetricsPage;
-  /** What `GET /` answers. */
+  /** The version that `GET /` returns. */
   readonly version?: string;
 }
 
@@ -74,7 +77,7 @@ export class ConnectWorker {
     }
   }
 
-  /** Tasks commit what they have done and stop; other workers take them over. */
+  /** Shuts down gracefully: tasks commit their progress and stop, and other workers take them over. */
   async close(): Promise<void> {
     await this.rest.close();
     await this.operations.worker.close();

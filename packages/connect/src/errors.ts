@@ -1,6 +1,6 @@
-/** Errors of the runtime as the REST interface answers them, and what other errors mean for a task. */
+/** Runtime errors as the REST API returns them, and helpers that classify and format task errors. */
 
-/** An error with an HTTP status: the REST interface answers it as `{"error_code", "message"}`, as Kafka Connect does. */
+/** An error with an HTTP status. The REST API returns it as `{"error_code", "message"}`, as Kafka Connect does. */
 export class ConnectError extends Error {
   override readonly name = 'ConnectError';
   constructor(
@@ -15,7 +15,7 @@ export const notFound = (message: string): ConnectError => new ConnectError(404,
 export const badRequest = (message: string): ConnectError => new ConnectError(400, message);
 export const conflict = (message: string): ConnectError => new ConnectError(409, message);
 
-/** Connectors mark errors that may pass by themselves with a property `retriable: true`, as the client's errors do. */
+/** Whether an error is transient. Connectors, like the client, mark such errors with `retriable: true`. */
 export function isRetriable(error: unknown): boolean {
   return typeof error === 'object' && error !== null && 'retriable' in error && error.retriable === true;
 }
@@ -29,14 +29,14 @@ export const messageOf = (thrown: unknown): string => toError(thrown).message;
 /** A status is a record, and drivers may put a whole statement into their messages. */
 const MOST_TRACE = 20_000;
 
-/** The text of `trace` in a status: the stack, and those of its causes. */
+/** Formats the `trace` field of a status: the stack traces of the error and its causes. */
 export function traceOf(error: Error): string {
   const own = error.stack ?? `${error.name}: ${error.message}`;
   const whole = error.cause instanceof Error ? `${own}\nCaused by: ${traceOf(error.cause)}` : own;
   return whole.slice(0, MOST_TRACE);
 }
 
-/** The same error, and its causes, with other texts. */
+/** Returns the error and its causes with their text rewritten by `reword`. */
 export function rewordError(error: Error, reword: (text: string) => string): Error {
   const cause = error.cause instanceof Error ? { cause: rewordError(error.cause, reword) } : {};
   const reworded = new Error(reword(error.message), cause);

@@ -5,11 +5,11 @@ export type { ConnectOptions } from './connect.js';
 export { ConnectError } from './errors.js';
 export type { ClientSettings } from './config/worker-keys.js';
 export type { ConnectorInfo, Operations, StateInfo, StatusInfo } from './worker/operations.js';
-/** For connectors that read text files: packages/common/src/text/encoding.ts says how. */
+/** For connectors that read text files. See packages/common/src/text/encoding.ts. */
 export { TextEncodingError, TextReader, decodeText, detectEncoding, readTextFile } from '@barnabas/common/text';
 export type { DetectedEncoding } from '@barnabas/common/text';
 /** For connectors that read CSV, TSV and JSON files. */
 export { CsvReader, DataFileError, JsonReader } from '@barnabas/common/data-file';
 export type { Checkpoint, DataItem, DataOptions, DataReader, Resume } from '@barnabas/common/data-file';
-/** For connectors whose records have times in fields: see packages/common/src/text/times.ts. */
+/** For connectors that take record timestamps from a field. See packages/common/src/text/times.ts. */
 export { timeOfField } from '@barnabas/common/text';

@@ -1,4 +1,4 @@
-/** Every key that this package defines, and connectors in files: nothing runs. */
+/** Exports this package's configuration keys and the parser for connector files, without starting the runtime. */
 export type { ConfigKey } from './api.js';
 export { COMMON_KEYS, SINK_KEYS, SOURCE_KEYS } from './config/connector-keys.js';
 export { toNewConnector } from './config/new-connector.js';

@@ -1,4 +1,4 @@
-/** A worker's metrics. Kafka Connect's names are in brackets: "barnabas explain" finds them by these. */
+/** Worker metrics. Kafka Connect's metric names appear in brackets, so that `barnabas explain` can find them. */
 import type { Counter, Metrics, Sample } from '@barnabas/common';
 import type { COUNTS, Counts } from './task/counts.js';
 
@@ -21,9 +21,9 @@ const COUNTERS: Readonly<Record<Name, readonly [name: string, help: string]>> = 
 };
 
 export interface StateSamples {
-  /** Of all connectors, at the worker that leads; none elsewhere, so that a sum over workers is right. */
+  /** Samples for all connectors. Only the leader reports them, so that a sum over workers is correct. */
   readonly connectors: () => Iterable<Sample>;
-  /** Of the tasks on this worker. */
+  /** Samples for the tasks on this worker. */
   readonly tasks: () => Iterable<Sample>;
   readonly retrying: () => Iterable<Sample>;
 }

@@ -1,4 +1,4 @@
-/** Every key that a connector's configuration has: those of all connectors, its own, and those of its converters. */
+/** Collects a connector's configuration keys: the common keys, its own keys, and those of its converters. */
 import type { ConfigKey, Connector, ConnectorConfig } from '../api.js';
 import { findConverter } from '../converters/index.js';
 import { overrideKeys } from './client-options.js';

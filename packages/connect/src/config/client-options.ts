@@ -1,6 +1,7 @@
 /**
- * Options of a task's client, producer and consumer from texts under Kafka's names: `producer.…` and `consumer.…` of the
- * worker, `producer.override.…` and `consumer.override.…` of a connector. What only Kafka's clients need is passed over.
+ * Builds a task's client, producer and consumer options from Kafka-style properties: the worker's `producer.…` and
+ * `consumer.…`, and the connector's `producer.override.…` and `consumer.override.…`. Properties that only apply to
+ * Kafka's clients are ignored.
  */
 import { CONSUMER_OPTIONS, kafkaOptionElsewhere, PRODUCER_OPTIONS } from '@barnabas/client';
 import type { ClientOptions, ConsumerOptions, ProducerOptions } from '@barnabas/client';
@@ -35,8 +36,8 @@ export function consumerOptions(worker: ConnectorConfig, connector: ConnectorCon
 }
 
 /**
- * How a task's client proves who it is, where that differs from the worker: a source's as its producer, a sink's as its
- * consumer. The client is one, so a sink writes its dead letters as the same user.
+ * Returns a task's authentication settings if they differ from the worker's. A source uses its producer settings, and a
+ * sink its consumer settings. A task has a single client, so a sink writes dead letters as the same user.
  */
 export function taskSecurity(
   type: 'source' | 'sink',
@@ -86,7 +87,10 @@ function optionOf(use: Use, name: string, text: string, key: string): readonly [
 
 const SECRET = /password|jaas\.config|client\.secret|^ssl\.keystore\.key$/;
 
-/** Keys of the overrides that a configuration has: they are checked before a task starts, and passwords are not shown. */
+/**
+ * Returns key definitions for a configuration's overrides, so that they are validated before a task starts and
+ * passwords are masked.
+ */
 export function overrideKeys(config: ConnectorConfig): readonly ConfigKey[] {
   return Object.keys(config).flatMap((key): ConfigKey[] => {
     const [, use, name = ''] = OVERRIDE.exec(key) ?? [];

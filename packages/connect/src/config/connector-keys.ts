@@ -2,7 +2,7 @@
 import type { ConfigKey } from '../api.js';
 import { atLeast, key, oneOf } from './keys.js';
 
-/** Of sources and sinks. */
+/** Keys common to sources and sinks. */
 export const COMMON_KEYS: readonly ConfigKey[] = [
   key('name', 'string', undefined, 'high', 'Globally unique name to use for this connector.', (value) =>
     isConnectorName(String(value)) ? undefined : 'String must be non-empty and contain no control characters or /',

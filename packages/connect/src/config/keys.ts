@@ -1,15 +1,15 @@
 /**
- * Configuration keys: text to value, and every error of a configuration at once. Messages are those of Kafka's
- * ConfigDef, which its users' tools show.
+ * Parses and validates configuration values, reporting all errors at once. The messages match Kafka's ConfigDef,
+ * because existing tools display them.
  */
 import type { ConfigKey, ConfigType, ConnectorConfig } from '../api.js';
 
 export type ConfigValue = string | number | boolean | readonly string[];
 
-/** What validation says of one key. */
+/** The validation result for one key. */
 export interface KeyReport {
   readonly key: ConfigKey;
-  /** As given, or the default. */
+  /** The configured value, or the default. */
   readonly text: string | undefined;
   readonly errors: readonly string[];
 }
@@ -17,7 +17,7 @@ export interface KeyReport {
 const INTEGER = /^[+-]?\d+$/;
 const LIMITS = { int: 2n ** 31n, long: 2n ** 63n } as const;
 
-/** Throws an Error whose message says what the type allows. */
+/** Parses a value. Throws an Error that describes the values allowed for the type. */
 export function parseValue(type: ConfigType, text: string): ConfigValue {
   const trimmed = text.trim();
   switch (type) {
@@ -68,7 +68,7 @@ export function checkKeys(keys: readonly ConfigKey[], config: ConnectorConfig): 
   return keys.map((key) => checkKey(key, config));
 }
 
-/** The configuration with the defaults of absent keys. */
+/** Returns the configuration with defaults added for missing keys. */
 export function withDefaults(keys: readonly ConfigKey[], config: ConnectorConfig): ConnectorConfig {
   const defaults = keys.flatMap(({ name, default: text }) => (text === undefined ? [] : [[name, text] as const]));
   return { ...Object.fromEntries(defaults), ...config };
@@ -111,7 +111,7 @@ export class ConfigReader<Name extends string = string> {
   }
 }
 
-/** A key without `fallback` is required. */
+/** Defines a configuration key. A key without `fallback` is required. */
 export const key = (
   name: string,
   type: ConfigKey['type'],
@@ -140,7 +140,7 @@ export const oneOf =
       ? undefined
       : `String must be one of (case insensitive): ${allowed.map((name) => name.toUpperCase()).join(', ')}`;
 
-/** Keys below a prefix, without it: `consumer.override.` for example. */
+/** Returns the entries that start with a prefix, such as `consumer.override.`, with the prefix removed. */
 export function withPrefix(config: ConnectorConfig, prefix: string): ConnectorConfig {
   const entries = Object.entries(config).filter(([name]) => name.startsWith(prefix));
   return Object.fromEntries(entries.map(([name, value]) => [name.slice(prefix.length), value]));

@@ -1,6 +1,6 @@
 /**
- * A connector as Kafka Connect takes it: {"name", "config", "initial_state"}, or its configuration alone. The REST
- * interface and the command line read it here. Throws a ConnectError that names what is wrong.
+ * Parses a connector definition in Kafka Connect's format: {"name", "config", "initial_state"}, or a bare
+ * configuration. Used by the REST API and the CLI. Invalid input throws a ConnectError that names the problem.
  */
 import { meantName } from '@barnabas/common/config';
 import type { ConnectorConfig } from '../api.js';
@@ -17,7 +17,7 @@ export interface NewConnector {
 const FIELDS = ['name', 'config', 'initial_state'];
 const INITIAL: Readonly<Record<string, TargetState>> = { RUNNING: 'STARTED', PAUSED: 'PAUSED', STOPPED: 'STOPPED' };
 
-/** `fallbackName` is the name of a connector that has none. */
+/** Parses a connector definition. `fallbackName` is used if the definition has no name. */
 export function toNewConnector(body: unknown, fallbackName?: string): NewConnector {
   if (!isObject(body)) throw badRequest('The body must be an object with "name" and "config"');
   const isAlone = body['connector.class'] !== undefined && !isObject(body['config']);
@@ -48,7 +48,7 @@ export function checkName(name: string, config: ConnectorConfig): void {
   );
 }
 
-/** Numbers and booleans are taken as their texts. */
+/** Parses a connector configuration. Numbers and booleans are converted to strings. */
 export function toConfig(body: unknown): ConnectorConfig {
   const changes = toChanges(body);
   return Object.fromEntries(Object.entries(changes).filter((entry): entry is [string, string] => entry[1] !== null));

@@ -1,13 +1,16 @@
-/** What connector.client.config.override.policy lets connectors say of their clients. Pure. */
+/**
+ * Implements connector.client.config.override.policy, which limits the client settings that connectors may override.
+ * Pure.
+ */
 
-/** A key that a connector's configuration has for a client of its own. */
+/** Matches a connector configuration key that overrides a client setting. */
 export const OVERRIDE = /^(producer|consumer|admin)\.override\.(.+)$/;
 
 export type OverridePolicy = (option: string) => boolean;
 
 const PRINCIPAL = /^(?:security\.protocol|sasl\.(?:jaas\.config|mechanism|username|password))$/;
 
-/** Kafka Connect takes the short name or that of the class. Undefined: there is no such policy. */
+/** Looks up a policy by short name or class name, as Kafka Connect does. Returns undefined for an unknown policy. */
 export function overridePolicy(name: string, allowed: readonly string[]): OverridePolicy | undefined {
   const policies: Readonly<Record<string, OverridePolicy>> = {
     All: () => true,
@@ -19,7 +22,7 @@ export function overridePolicy(name: string, allowed: readonly string[]): Overri
   return Object.hasOwn(policies, short) ? policies[short] : undefined;
 }
 
-/** What a policy says of a key of a connector. */
+/** Checks a connector's configuration key against the override policy. */
 export function overrideProblem(key: string, isAllowed: OverridePolicy): string | undefined {
   const [, , option] = OVERRIDE.exec(key) ?? [];
   if (option === undefined || isAllowed(option)) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Config providers: where `${NAME:…}` in configuration values is looked up. `file`, `env` and `dir` are always there; a worker
- * names others, or bounds them, with config.providers, as in Kafka Connect.
+ * Config providers, which resolve `${NAME:…}` in configuration values. `file`, `env` and `dir` are built in. A worker
+ * can add providers or restrict them with config.providers, as in Kafka Connect.
  */
 import path from 'node:path';
 import { parseProperties } from '@barnabas/common/config';
@@ -9,7 +9,7 @@ import type { ConnectorConfig } from '../api.js';
 import { parseValue, withPrefix } from './keys.js';
 
 export interface Provider {
-  /** undefined: there is no such thing. Rejects for what cannot be read, or is not allowed. */
+  /** Returns undefined if the value does not exist. Rejects if it is unreadable or access is not allowed. */
   read(place: string, name: string): Promise<string | undefined>;
 }
 
@@ -43,7 +43,10 @@ export const BUILT_IN: Providers = new Map([
   ['env', environment(/^/)],
 ]);
 
-/** Those of a worker. Where it bounds one, the built-in ones that it does not name are gone: they would lead around it. */
+/**
+ * Returns a worker's providers. If the worker restricts one, the built-in providers that it does not list are disabled,
+ * because they could bypass the restriction.
+ */
 export function providersOf(config: ConnectorConfig): Providers {
   const names = parseValue('list', config['config.providers'] ?? '') as readonly string[];
   const own = names.map((name) => [name, withPrefix(config, `config.providers.${name}.`)] as const);

@@ -1,6 +1,6 @@
 /**
- * References such as `${file:path:key}`, `${env:NAME}` and `${dir:path:file}` in configuration values. They are stored and
- * shown; their values exist only where a connector or task runs.
+ * Secret references in configuration values, such as `${file:path:key}`, `${env:NAME}` and `${dir:path:file}`. Only the
+ * references are stored and displayed. They are resolved only where a connector or task runs.
  */
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { badRequest } from '../errors.js';
@@ -10,7 +10,7 @@ import type { Providers } from './providers.js';
 const REFERENCE = /\$\{([\w.-]+):(?:([^:}]*):)?([^}]*)\}/g;
 
 /**
- * Every reference replaced by its value; what names no provider is no reference. Rejects with an error that names the
+ * Replaces each reference with its value. Text that names no provider is not treated as a reference. Errors name the
  * reference, never a value.
  */
 export async function resolveSecrets(
@@ -61,8 +61,8 @@ async function resolveText(text: string, providers: Providers): Promise<string> 
 }
 
 /**
- * Task configurations as they are stored: without defaults, which a task gets again, and with references in place of
- * their values. A connector gets resolved values, and what it derives from them must not be written to a topic.
+ * Prepares task configurations for storage: removes defaults, which are reapplied when a task starts, and replaces
+ * secrets with their references. A connector receives resolved secrets, which must not be written to a topic.
  */
 export function withReferences(
   tasks: readonly ConnectorConfig[],
@@ -90,7 +90,7 @@ export const HIDDEN = '[hidden]';
 /** `https://user:PASSWORD@host`: an address may have one too. */
 const IN_ADDRESS = /(:\/\/[^/:@\s]*:)([^/@\s]+)(?=@)/g;
 
-/** A configuration to be shown: passwords are hidden, references to them are not. */
+/** Masks the passwords in a configuration for display. References to passwords remain visible. */
 export function withoutPasswords(keys: readonly ConfigKey[], config: ConnectorConfig): ConnectorConfig {
   const passwords = new Set(keys.filter(({ type }) => type === 'password').map(({ name }) => name));
   const entries = Object.entries(config).map(([name, text]) => [
@@ -106,7 +106,7 @@ const withoutAddressPasswords = (text: string): string =>
     (_, before: string, password: string) => before + (isReference(password) ? password : HIDDEN),
   );
 
-/** A configuration that was shown and comes back: what is hidden in it stays as it was. */
+/** Restores the previous passwords in a configuration that was submitted with masked values. */
 export function withPasswordsOf(before: ConnectorConfig, config: ConnectorConfig): ConnectorConfig {
   const entries = Object.entries(config).map(([name, text]) => {
     const stored = before[name] ?? text;
@@ -117,7 +117,7 @@ export function withPasswordsOf(before: ConnectorConfig, config: ConnectorConfig
 
 const isReference = (text: string): boolean => text.replace(REFERENCE, '') === '';
 
-/** Takes secrets out of texts that others read: errors of drivers may name a whole connection string. */
+/** Redacts secrets from text shown to users. Driver errors can include an entire connection string. */
 export function redactor(
   keys: readonly ConfigKey[],
   resolved: ConnectorConfig,

@@ -1,6 +1,6 @@
 /**
- * How a source's topics are made where they do not exist: `topic.creation.groups` and the keys of each group. The first
- * group whose patterns match counts, otherwise `default`. Pure.
+ * Settings for creating a source connector's missing topics: `topic.creation.groups` and each group's keys. The first
+ * group whose patterns match applies, or `default` if none does. Pure.
  */
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { wholePattern } from '../data/java-pattern.js';
@@ -14,7 +14,7 @@ const OWN = ['include', 'exclude', 'partitions', 'replication.factor'];
 
 export interface CreatedTopic {
   readonly name: string;
-  /** undefined: the cluster's default. */
+  /** If undefined, the cluster default applies. */
   readonly partitions?: number;
   readonly replicationFactor?: number;
   readonly configs?: Readonly<Record<string, string>>;
@@ -60,7 +60,7 @@ function problemOf(patterns: readonly string[]): string | undefined {
 
 const wholeName = (patterns: readonly string[]) => wholePattern(patterns.join('|'));
 
-/** Topic `name`, as the configuration wants it. */
+/** Returns the settings with which to create topic `name`. */
 export function topicToCreate(name: string, config: ConnectorConfig): CreatedTopic {
   const groupKeys = topicGroupKeys(config);
   const read = new ConfigReader([...SOURCE_KEYS, ...groupKeys], config);

@@ -1,4 +1,4 @@
-/** A worker's configuration, under Kafka Connect's keys. */
+/** The worker configuration, using Kafka Connect's keys. */
 import type { ClientOptions } from '@barnabas/client';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { ConnectError } from '../errors.js';
@@ -8,7 +8,10 @@ import type { OverridePolicy } from './override-policy.js';
 import { providersOf } from './providers.js';
 import type { Providers } from './providers.js';
 
-/** How tasks reach the cluster. Plain data, but for `connector`, which only tasks in the worker's own thread can have. */
+/**
+ * Cluster connection settings for tasks. All are plain data except `connector`, which is only available to tasks in the
+ * worker's own thread.
+ */
 export type ClientSettings = Pick<ClientOptions, 'bootstrap' | 'security' | 'route' | 'connector' | 'environment'>;
 
 const key = (
@@ -152,7 +155,7 @@ export interface WorkerSettings {
   readonly topics: { readonly config: StorageTopic; readonly offset: StorageTopic; readonly status: StorageTopic };
 }
 
-/** Throws a ConnectError that names every key that is wrong. */
+/** Parses a worker configuration. Throws a ConnectError that lists every invalid key. */
 export function workerSettings(config: ConnectorConfig): WorkerSettings {
   const errors = checkKeys(WORKER_KEYS, config).flatMap((report) => report.errors);
   if (errors.length > 0) throw new ConnectError(400, errors.join('; '));
@@ -182,7 +185,7 @@ export function workerSettings(config: ConnectorConfig): WorkerSettings {
   };
 }
 
-/** Keys of a client's security that a worker's configuration has. */
+/** Matches the client security keys in a worker configuration. */
 export const SECURITY = /^(?:security\.protocol|ssl\.|sasl\.)/;
 
 export function clientSettings(config: ConnectorConfig): ClientSettings {

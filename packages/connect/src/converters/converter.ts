@@ -1,4 +1,7 @@
-/** Between bytes in a topic and the values with schemas that connectors see. */
+/**
+ * The converter interface. A converter translates between a topic's bytes and the values and schemas that connectors
+ * use.
+ */
 import type { ConfigKey, ConnectorConfig, Schema } from '../api.js';
 
 export interface SchemaAndValue {
@@ -7,14 +10,14 @@ export interface SchemaAndValue {
 }
 
 export interface Converter {
-  /** null: a tombstone. Throws an Error for what it cannot write, and SchemaOnItsWay. */
+  /** Returns null for a tombstone. Throws an Error if the value cannot be serialized, or SchemaOnItsWay. */
   toBytes(topic: string, schema: Schema | undefined, value: unknown): Uint8Array | null;
   fromBytes(topic: string, bytes: Uint8Array | null): SchemaAndValue;
 }
 
 /**
- * A converter has asked a registry for a schema that it needs. The same call succeeds, or says what is wrong with the
- * record, once `arrived` has resolved; that rejects when the registry does not answer.
+ * Thrown while a converter is fetching a schema from the registry. Repeat the call once `arrived` resolves: it then
+ * succeeds or reports the record's error. `arrived` rejects if the registry does not respond.
  */
 export class SchemaOnItsWay extends Error {
   override readonly name = 'SchemaOnItsWay';
@@ -23,12 +26,12 @@ export class SchemaOnItsWay extends Error {
   }
 }
 
-/** Gets the keys below `key.converter.`, `value.converter.` or `header.converter.`, without the prefix. */
+/** Receives the keys under `key.converter.`, `value.converter.` or `header.converter.`, without the prefix. */
 export type ConverterFactory = (config: ConnectorConfig, use: 'key' | 'value' | 'header') => Converter;
 
 export interface ConverterKind {
   readonly make: ConverterFactory;
-  /** Keys that are checked, and hidden if they are passwords. */
+  /** The keys to validate, and to mask if they are passwords. */
   readonly keys: readonly ConfigKey[];
 }
 
@@ -36,6 +39,6 @@ export const NOTHING: SchemaAndValue = { value: null };
 export const withSchema = (schema: Schema | undefined, value: unknown): SchemaAndValue =>
   schema === undefined ? { value } : { schema, value };
 
-/** A value is not of the kind that its schema says. */
+/** Creates the error for a value that does not match its schema type. */
 export const wrong = (expected: string, value: unknown): Error =>
   new Error(`${expected} expected, not ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`);

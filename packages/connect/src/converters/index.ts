@@ -1,4 +1,4 @@
-/** The converters there are, by Kafka Connect's class names. */
+/** The built-in converters, by Kafka Connect class name. */
 import type { ConnectorConfig } from '../api.js';
 import { withPrefix } from '../config/keys.js';
 import { badRequest } from '../errors.js';
@@ -50,7 +50,7 @@ export const CONVERTERS: Readonly<Record<string, ConverterKind>> = {
   },
 };
 
-/** By the whole name, or its last part alone. */
+/** Finds a converter by fully qualified or simple class name. */
 export function findConverter(name: string): ConverterKind | undefined {
   if (name === '') return undefined;
   const whole = Object.keys(CONVERTERS).find((known) => known === name || known.endsWith(`.${name}`));
@@ -63,7 +63,7 @@ export interface Converters {
   readonly header: Converter;
 }
 
-/** The connector's converters where it names them, else the worker's, else JSON without schemas. */
+/** Creates the connector's converters, falling back to the worker's and then to schemaless JSON. */
 export function makeConverters(connector: ConnectorConfig, worker: ConnectorConfig): Converters {
   return {
     key: makeConverter('key', connector, worker),

@@ -94,7 +94,7 @@ export class JsonConverter implements Converter {
     };
   }
 
-  /** A value as JSON has it. */
+  /** Converts a Connect value to JSON. */
   toJson(schema: Schema | undefined, given: unknown): unknown {
     const value = given ?? (this.#fillsDefaults ? schema?.default : undefined) ?? null;
     if (value === null || schema === undefined) return value;
@@ -123,7 +123,7 @@ export class JsonConverter implements Converter {
     return isByText ? Object.fromEntries(entries) : entries.map(([key, item]) => [parseJson(key), item]);
   }
 
-  /** A value from JSON. */
+  /** Converts JSON to a Connect value. */
   fromJson(schema: Schema | undefined, value: unknown): unknown {
     if (schema === undefined) return value;
     if (value === null || value === undefined) {

@@ -1,4 +1,7 @@
-/** Keys of the converters whose schemas are in a registry. Apart, so that they can be described without the converters. */
+/**
+ * Configuration keys of the converters that use a schema registry. They are in a separate module so that they can be
+ * described without loading the converters.
+ */
 import type { ConfigKey } from '../api.js';
 import { oneOf } from '../config/keys.js';
 
@@ -67,7 +70,7 @@ export const PROTOBUF_KEYS = [
   },
 ] as const;
 
-/** By Kafka Connect's class names. */
+/** The keys of each converter, by Kafka Connect class name. */
 export const CONVERTER_KEYS = {
   'io.confluent.connect.avro.AvroConverter': REGISTRY_KEYS,
   'io.confluent.connect.json.JsonSchemaConverter': JSON_SCHEMA_KEYS,

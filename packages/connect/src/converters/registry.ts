@@ -1,8 +1,8 @@
 /**
- * Schemas of a schema registry, by the paths and keys of Confluent's.
+ * The converters' schema registry client, which uses Confluent's REST paths and configuration keys.
  *
- * Converters do not wait, so a schema that is not here yet throws SchemaOnItsWay. What the registry refuses is kept for
- * a while, and thrown as an error of the record.
+ * Converters are synchronous, so a schema that is not cached yet throws SchemaOnItsWay. Rejections from the registry
+ * are cached temporarily and thrown as record errors.
  */
 import { readTextFile } from '@barnabas/common/text';
 import { headerOf } from '@barnabas/schemas';
@@ -11,7 +11,7 @@ import { ConfigReader } from '../config/keys.js';
 import { SchemaOnItsWay } from './converter.js';
 import { REGISTRY_KEYS, shortName } from './registry-keys.js';
 
-/** A schema's text, with the texts that it refers to, those first that others need. */
+/** A schema definition and the definitions that it references, dependencies first. */
 export interface RegisteredSchema {
   readonly id: number;
   readonly text: string;
@@ -75,12 +75,12 @@ export class SchemaRegistry {
     this.#strategy = shortName(read.text(`${use}.subject.name.strategy`)).toLowerCase();
   }
 
-  /** The schema that a record was written by. */
+  /** Returns the schema that a record was written with. */
   byId(id: number): RegisteredSchema {
     return this.#get(`id ${id}`, async () => this.#withReferences(id, await this.#ask('GET', `/schemas/ids/${id}`)));
   }
 
-  /** The schema to write a record by. `text` undefined: the newest that there is. `name`: of the record. */
+  /** Returns the schema to write a record with, or the latest one if `text` is undefined. `name` is the record name. */
   forWriting(topic: string, name: string | undefined, text: string | undefined): RegisteredSchema {
     const subject = this.#subject(topic, name);
     const path = `/subjects/${encodeURIComponent(subject)}`;
@@ -172,7 +172,7 @@ export class SchemaRegistry {
   }
 }
 
-/** Throws an Error where none is configured. */
+/** Returns the configured schema. Throws an Error if there is none. */
 export function configuredSchema(config: ConnectorConfig): string {
   const read = new ConfigReader(REGISTRY_KEYS, config);
   const file = read.text('schema.file');

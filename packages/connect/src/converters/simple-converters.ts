@@ -1,4 +1,6 @@
-/** Converters of single values: text, bytes, numbers as Kafka's own serializers write them, and header values. */
+/**
+ * Converters for primitive values (strings, bytes, and numbers in the format of Kafka's serializers) and header values.
+ */
 import { asDouble, numberOfFloat, parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import type { Schema } from '../api.js';
 import { schemaOfText } from '../data/schema.js';
@@ -8,7 +10,7 @@ import type { Converter } from './converter.js';
 const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : stringifyJson(value));
 
-/** What is no text is written as JSON. */
+/** Serializes non-string values as JSON. */
 export const stringConverter: Converter = {
   toBytes: (_topic, _schema, value) => (value === null || value === undefined ? null : Buffer.from(textOf(value))),
   fromBytes: (_topic, bytes) =>
@@ -105,7 +107,7 @@ export const booleanConverter = numberConverter({
   read: (from) => from.readUInt8() !== 0,
 });
 
-/** Text that is a JSON value is read as that value, other text as itself. */
+/** Parses valid JSON as its value, and any other text as a string. */
 export const simpleHeaderConverter: Converter = {
   toBytes: stringConverter.toBytes,
   fromBytes: (_topic, bytes) => {

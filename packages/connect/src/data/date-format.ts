@@ -1,4 +1,4 @@
-/** Java's SimpleDateFormat in UTC, in the letters that timestamps need: y M d H h m s S a E D X Z z and quoted text. */
+/** Java's SimpleDateFormat in UTC, limited to quoted text and these pattern letters: y M d H h m s S a E D X Z z. */
 
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
@@ -11,7 +11,7 @@ interface Part {
   readonly text: string;
 }
 
-/** Throws an Error that names a letter that is not known. */
+/** A date pattern. The constructor throws an Error that names any unsupported letter. */
 export class DateFormat {
   readonly #parts: readonly Part[];
 
@@ -29,7 +29,7 @@ export class DateFormat {
     return this.#parts.map((part) => (part.letter === '' ? part.text : formatPart(part, date))).join('');
   }
 
-  /** Throws an Error where the text is not of this format. */
+  /** Throws an Error if the text does not match the pattern. */
   parse(text: string): Date {
     const pattern = this.#parts.map((part) => (part.letter === '' ? escaped(part.text) : parsePattern(part))).join('');
     const found = new RegExp(`^${pattern}$`, 'i').exec(text.trim());

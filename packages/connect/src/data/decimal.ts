@@ -1,4 +1,4 @@
-/** Decimals as text, and as Kafka Connect stores them: the unscaled value in two's complement, big-endian. */
+/** Converts between decimal strings and Kafka Connect's encoding: the unscaled value in big-endian two's complement. */
 
 export function decimalToBytes(given: string, scale: number): Buffer {
   const text = plainDecimal(given);
@@ -28,7 +28,7 @@ export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
 /** More digits than a decimal may have: an exponent must not make a text of any length. */
 const MOST_DIGITS = 10_000;
 
-/** Without an exponent: 1.5e3 is 1500. Other texts stay as they are. */
+/** Expands an exponent, so that 1.5e3 becomes 1500. Other strings are returned unchanged. */
 export function plainDecimal(text: string): string {
   const [, sign = '', whole = '', part = '', exponent] =
     /^\s*([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d+)\s*$/i.exec(text) ?? [];

@@ -1,14 +1,20 @@
-/** Java's regular expressions and replacements, as configurations for Kafka Connect have them, where JavaScript's differ. */
+/**
+ * Supports the Java regular expression and replacement syntax of Kafka Connect configurations where JavaScript's
+ * differs.
+ */
 import { linearRegExp } from '@barnabas/common/regex';
 import type { Matcher } from '@barnabas/common/regex';
 
-/** For a whole text. Flags stand before the pattern, as in (?i)orders. Throws a SyntaxError for what is no pattern. */
+/**
+ * Compiles a pattern that must match the entire string. Flags precede it, as in (?i)orders. Throws a SyntaxError if the
+ * pattern is invalid.
+ */
 export function wholePattern(pattern: string): Matcher {
   const [, flags = '', rest = pattern] = /^\(\?([ims]+)\)(.*)$/s.exec(pattern) ?? [];
   return linearRegExp(`^(?:${rest})$`, [...new Set(flags)].join(''));
 }
 
-/** `$1` and `${name}` are groups, and a backslash takes its meaning from what follows. */
+/** In the replacement, `$1` and `${name}` refer to groups, and a backslash escapes the next character. */
 export function replaceGroups(text: string, pattern: Matcher, replacement: string): string {
   const found = pattern.exec(text);
   if (found === null) return text;

@@ -1,4 +1,4 @@
-/** Schemas: logical types, checks of a value against its schema, and schemas of plain values. */
+/** Connect schemas: logical types, value validation, and schema inference. */
 import { ExactNumber, asDouble } from '@barnabas/protocol';
 import type { Schema, SchemaField } from '../api.js';
 
@@ -16,7 +16,7 @@ export const optional = (schema: Schema): Schema => (schema.optional === true ? 
 
 export type Struct = Readonly<Record<string, unknown>>;
 
-/** A struct, or a map: an object that is nothing else. */
+/** Whether the value is a plain object, that is, a struct or a map. */
 export function isObject(value: unknown): value is Struct {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
   return !(value instanceof Date) && !(value instanceof Uint8Array) && !(value instanceof Number);
@@ -26,7 +26,7 @@ export function fieldOf(schema: Schema | undefined, name: string): SchemaField |
   return schema?.fields?.find((field) => field.name === name);
 }
 
-/** The schema of a JSON-like value; undefined where none fits (mixed arrays, null). Objects become structs. */
+/** Infers the schema of a JSON-like value. Objects become structs. Returns undefined for null and mixed arrays. */
 export function schemaOf(value: unknown): Schema | undefined {
   switch (typeof value) {
     case 'string':
@@ -54,14 +54,14 @@ export function schemaOf(value: unknown): Schema | undefined {
   return { type: 'struct', fields };
 }
 
-/** Of a value that was read from a text: whole numbers have the smallest type that holds them, as in Kafka Connect. */
+/** Infers the schema of a value parsed from text. Integers get the smallest type that fits, as in Kafka Connect. */
 export function schemaOfText(value: unknown): Schema | undefined {
   if (!Number.isSafeInteger(value)) return schemaOf(value);
   const size = Math.abs(Number(value));
   return { type: size < 2 ** 7 ? 'int8' : size < 2 ** 15 ? 'int16' : size < 2 ** 31 ? 'int32' : 'int64' };
 }
 
-/** Throws an Error that names the place where the value does not fit its schema. */
+/** Throws an Error that names the location at which the value does not match its schema. */
 export function checkValue(schema: Schema, value: unknown, place = 'the value'): void {
   if (value === null || value === undefined) {
     if (schema.optional === true || schema.default !== undefined) return;

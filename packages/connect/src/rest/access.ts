@@ -1,4 +1,4 @@
-/** Who may call the REST interface: users with passwords, by basic authentication. */
+/** HTTP basic authentication for the REST API. */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { parseProperties } from '@barnabas/common/config';
 import { readTextFile } from '@barnabas/common/text';
@@ -11,11 +11,14 @@ import { badRequest } from '../errors.js';
 const EXTENSION = /(?:^|\.)BasicAuthSecurityRestExtension$/;
 
 export interface Access {
-  /** Whether the header `authorization` names a user with the right password. */
+  /** Whether the `authorization` header contains valid credentials. */
   allows(authorization: string | undefined): Promise<boolean>;
 }
 
-/** undefined: all clients may call. Rejects a configuration that would refuse every client, or admit all by mistake. */
+/**
+ * Returns undefined if authentication is disabled. Rejects a configuration that would deny every client or accidentally
+ * allow all of them.
+ */
 export async function accessOf(config: ConnectorConfig): Promise<Access | undefined> {
   const read = new ConfigReader(WORKER_KEYS, config);
   const extensions = read.list('rest.extension.classes');

@@ -1,4 +1,4 @@
-/** Where the REST interface listens, and with which certificates: Kafka Connect's `listeners` and `listeners.https.ssl.*`. */
+/** The REST API's address and TLS certificates, from Kafka Connect's `listeners` and `listeners.https.ssl.*`. */
 import { isLoopback } from '@barnabas/common/config';
 import type { Logger } from '@barnabas/common';
 import { CertificateStore } from '@barnabas/rpc';
@@ -7,7 +7,7 @@ import { badRequest } from '../errors.js';
 
 export interface Listener {
   readonly scheme: 'http' | 'https';
-  /** As in an address: IPv6 in brackets. */
+  /** The host, with IPv6 addresses in brackets. */
   readonly host: string;
   readonly port: number;
 }
@@ -27,7 +27,7 @@ export function listenerOf(listeners: readonly string[]): Listener {
   };
 }
 
-/** Says what others could do who reach the listener. */
+/** Logs a warning about what anyone who can reach the listener could do. */
 export function warnOfOthers({ scheme, host }: Listener, isProtected: boolean, logger: Logger): void {
   if (isLoopback(host)) return;
   if (!isProtected) {
@@ -48,7 +48,7 @@ export interface ServerCertificates {
   readonly clientAuth: 'none' | 'requested' | 'required';
 }
 
-/** Throws INVALID_CONFIG for certificates that cannot be used. */
+/** Throws INVALID_CONFIG if the certificates are unusable. */
 export function certificatesOf(config: ConnectorConfig, logger: Logger): ServerCertificates {
   const value = (name: string): string | undefined => {
     const text = config[`listeners.https.ssl.${name}`] ?? config[`ssl.${name}`];

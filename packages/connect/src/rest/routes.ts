@@ -1,4 +1,4 @@
-/** Kafka Connect's REST interface: which call does what. Paths, fields and codes are Kafka's. */
+/** The routes of the REST API. Paths, fields and status codes match Kafka Connect's. */
 import type { MetricsPage } from '@barnabas/common/node';
 import { commonKeys } from '../config/connector-keys.js';
 import { checkName, toChanges, toConfig, toNewConnector } from '../config/new-connector.js';
@@ -11,28 +11,28 @@ import { definitionsOf, toOffsets, validationOf } from './shapes.js';
 
 export interface RestRequest {
   readonly method: string;
-  /** Decoded, without empty ones. */
+  /** The decoded, non-empty path segments. */
   readonly segments: readonly string[];
   readonly query: URLSearchParams;
-  /** Throws where there is no JSON. */
+  /** Parses the body. Throws if it is not valid JSON. */
   json(): unknown;
-  /** The same, with numbers as the texts that they are written as: configurations are texts. */
+  /** Like `json`, but keeps numbers as written, because configuration values are strings. */
   texts(): unknown;
 }
 
 export interface RestResponse {
   readonly status: number;
-  /** undefined: no content. */
+  /** Undefined for an empty response. */
   readonly body?: unknown;
   readonly location?: string;
-  /** Text instead of JSON. */
+  /** A text response to send instead of JSON. */
   readonly page?: { readonly type: string; readonly text: string };
 }
 
 export interface RestParts {
   readonly operations: Operations;
   readonly version: string;
-  /** What `GET /metrics` answers. */
+  /** The page that `GET /metrics` returns. */
   readonly metrics: MetricsPage;
 }
 
@@ -44,7 +44,7 @@ const ACCEPTED: RestResponse = { status: 202 };
 
 export type Route = readonly [method: string, path: string, handler: Handler];
 
-/** `*` is one segment: the first is the handler's name, the second its id. */
+/** In a path, `*` matches one segment. The handler receives the first match as its name and the second as its id. */
 export function routesOf({ operations, version, metrics }: RestParts): readonly Route[] {
   const { worker } = operations;
   const { loggers } = worker;

@@ -1,4 +1,7 @@
-/** The HTTP server of a worker: requests to routes, and errors to Kafka Connect's `{"error_code", "message"}`. */
+/**
+ * A worker's HTTP server. It dispatches requests to routes and formats errors as Kafka Connect's `{"error_code",
+ * "message"}`.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
@@ -19,23 +22,23 @@ const MOST_BYTES = 1_048_576;
 
 export interface RestServer {
   readonly port: number;
-  /** Until then calls are answered with 503. */
+  /** Installs the routes. Until then, requests receive status 503. */
   serve(routes: readonly Route[]): void;
   close(): Promise<void>;
 }
 
 export interface RestServerOptions {
   readonly listener: Listener;
-  /** Of an https:// listener. */
+  /** The certificates of an https:// listener. */
   readonly certificates: ServerCertificates | undefined;
-  /** undefined: everybody may call. */
+  /** Undefined if authentication is disabled. */
   readonly access: Access | undefined;
 }
 
 /** For probes, which have no password. They tell nothing of connectors. */
 const OPEN_PATHS = ['/livez', '/readyz', '/healthz', '/health'];
 
-/** Listens at once, so that the port is known. Rejects with what the system says, EADDRINUSE for example. */
+/** Starts listening immediately, so that the port is known. Rejects with the system error, such as EADDRINUSE. */
 export async function startRestServer({ listener, certificates, access }: RestServerOptions): Promise<RestServer> {
   let routes: readonly Route[] | undefined;
   const server = makeServer(certificates);

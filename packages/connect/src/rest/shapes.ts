@@ -1,4 +1,4 @@
-/** Kafka Connect's JSON for configuration keys and validation, and requests from JSON. */
+/** Kafka Connect's JSON formats for configuration keys and validation results, and parsers for request bodies. */
 import type { ConfigKey, SourcePosition } from '../api.js';
 import { commonKeys } from '../config/connector-keys.js';
 import type { KeyReport } from '../config/keys.js';

@@ -1,7 +1,7 @@
 /**
- * Offsets of sources in offset.storage.topic, in Kafka Connect's format: the key is ["connector", {partition}], the
- * value {offset}, both JSON; a tombstone forgets one. Members of a partition are in the order of their names, so that
- * one partition has one key.
+ * Source offsets in offset.storage.topic, in Kafka Connect's format: the key is ["connector", {partition}] and the
+ * value is {offset}, both as JSON. A tombstone deletes an offset. A partition's fields are sorted by name, so that each
+ * partition has exactly one key.
  */
 import type { BarnabasClient, ProducerRecord } from '@barnabas/client';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
@@ -14,7 +14,7 @@ export interface SourceOffset {
   readonly offset: SourcePosition;
 }
 
-/** One partition of a source as a text. */
+/** Returns the string that identifies a source partition. */
 export function partitionId(partition: SourcePosition): string {
   return stringifyJson(ordered(partition));
 }
@@ -26,7 +26,7 @@ function ordered(value: unknown): unknown {
   return Object.fromEntries(names.map((name) => [name, ordered(value[name])]));
 }
 
-/** `offset` null: forget it. */
+/** Builds an offset record. A null `offset` deletes the offset. */
 export function offsetRecord(
   topic: string,
   connector: string,
@@ -40,7 +40,7 @@ export function offsetRecord(
   };
 }
 
-/** All that is committed for a connector, by partitionId. */
+/** Reads all committed offsets of a connector, keyed by partitionId. */
 export async function readSourceOffsets(
   client: BarnabasClient,
   topic: string,

@@ -1,22 +1,22 @@
 /**
- * Keys and JSON values that all workers see: of connectors, and of their status. A distributed worker keeps them in
- * compacted topics, one that is alone in memory.
+ * Key-value tables of JSON shared by all workers, which hold connectors and their statuses. A distributed worker stores
+ * them in compacted topics, and a standalone worker in memory.
  */
 
-/** New values; null forgets a key. */
+/** New values by key. Null deletes a key. */
 export type Changes = Readonly<Record<string, unknown>>;
 
 export interface Table {
   get(key: string): unknown;
   keys(): readonly string[];
   /**
-   * `decide` sees every change before, and no other change comes between it and its own. It may be called again where
-   * another worker was first. What it throws rejects, and changes nothing.
+   * An atomic read-modify-write: `decide` sees all earlier changes, and no other change intervenes. It may be called
+   * again after a conflict with another worker. If it throws, the promise rejects and nothing changes.
    */
   update(decide: () => Changes): Promise<void>;
-  /** Writes without looking: for keys that have one writer. */
+  /** Writes unconditionally. Use it for keys that have a single writer. */
   put(changes: Changes): Promise<void>;
-  /** Resolves when everything acknowledged before the call is seen. */
+  /** Resolves once all changes acknowledged before the call are visible. */
   refresh(): Promise<void>;
   /** `listener` is called after each change. One listener. */
   onChange(listener: () => void): void;

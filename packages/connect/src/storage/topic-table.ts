@@ -1,12 +1,12 @@
 /**
- * A table in a compacted topic, which every worker follows.
+ * A table stored in a compacted topic that every worker consumes.
  *
- * `update` is a lock without a holder. All workers write under one transactional id, and a producer that begins fences
- * those before it. So:
- *   1. this worker begins its producer, unless it still has one, and reads the topic to its end;
- *   2. it decides, and writes in a transaction;
- *   3. if another worker has begun since, the commit is refused, and this one starts over at step 1.
- * A commit that succeeds was decided on the newest state.
+ * `update` uses optimistic concurrency control. All workers write with the same transactional id, and initializing a
+ * producer fences the earlier ones:
+ *   1. The worker initializes its producer, unless it still has one, and reads the topic to the end.
+ *   2. It computes the changes and writes them in a transaction.
+ *   3. If another worker has initialized a producer since, the commit is rejected and the worker returns to step 1.
+ * A successful commit is therefore always based on the latest state.
  */
 import type { BarnabasClient, Consumer, Producer, ProducerRecord, TopicPartition } from '@barnabas/client';
 import type { Logger } from '@barnabas/common';
@@ -28,7 +28,7 @@ const AGAIN_MS = 1_000;
 export interface TopicTableOptions {
   readonly client: BarnabasClient;
   readonly topic: StorageTopic;
-  /** Refuses a topic of more than one partition. */
+  /** Rejects a topic with more than one partition. */
   readonly isOrdered?: boolean;
   /** Shared by all workers. */
   readonly transactionalId: string;
@@ -53,7 +53,7 @@ export class TopicTable implements Table {
     this.#consumer = options.client.consumer({ isolationLevel: 'read_committed', autoOffsetReset: 'earliest' });
   }
 
-  /** Makes the topic where there is none. Resolves when all of it is read. */
+  /** Creates the topic if it does not exist. Resolves once it has been read to the end. */
   static async open(options: TopicTableOptions): Promise<TopicTable> {
     const { client, topic } = options;
     await createIfMissing(client.admin(), { ...topic, configs: { 'cleanup.policy': 'compact' } });

@@ -1,10 +1,10 @@
-/** Topics that the runtime makes by itself, and reading one of them whole. */
+/** Creates the runtime's own topics, and reads a topic to the end. */
 import type { Admin, BarnabasClient, Consumer, ConsumerRecord, NewTopic, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 
 /**
- * After so long the cluster aborts a transaction whose producer is dead, if no other takes its id up. Until then
- * readers of committed records wait there.
+ * The transaction timeout. After this time, the cluster aborts a dead producer's transaction unless another producer
+ * has taken over its id. Until then, read-committed consumers are blocked at that transaction.
  */
 export const TRANSACTION_MS = 10_000;
 
@@ -14,7 +14,7 @@ const CHECK_MS = 5;
 export const isError = (error: unknown, name: BarnabasError['errorName']): boolean =>
   error instanceof BarnabasError && error.errorName === name;
 
-/** A replication factor above the number of brokers becomes that number. */
+/** Creates a topic if it does not exist. The replication factor is capped at the number of brokers. */
 export async function createIfMissing(admin: Admin, topic: NewTopic): Promise<void> {
   try {
     await admin.createTopics([topic]);
@@ -33,9 +33,9 @@ export async function partitionsOf(client: BarnabasClient, topic: string): Promi
 }
 
 /**
- * Resolves when the consumer has handed out all that was written when this was called, and has been committed or aborted
- * since. The end of what is committed now would not do: behind the open transaction of one writer may be what another has
- * committed. `isOver` ends it early. Rejects with REQUEST_TIMED_OUT when the consumer stands still for
+ * Resolves once the consumer has passed all records written before the call, whose transactions must have committed or
+ * aborted. The current last stable offset is not enough, because one writer's committed records may follow another's
+ * open transaction. `isOver` ends the wait early. Rejects with REQUEST_TIMED_OUT if the consumer stalls for
  * default.api.timeout.ms.
  */
 export async function reachEnd(
@@ -75,7 +75,7 @@ function positionOf(consumer: Consumer, partition: TopicPartition): number {
   }
 }
 
-/** Every committed record of a topic, up to its end as it is now. */
+/** Reads every committed record of a topic up to its current end. */
 export async function readWhole(
   client: BarnabasClient,
   topic: string,

@@ -1,4 +1,6 @@
-/** What a task counts. Sums go to its worker now and then, since a task in a thread tells each of them by a message. */
+/**
+ * Task counters. Totals are sent to the worker periodically, because each report from a task thread costs a message.
+ */
 
 export const COUNTS = [
   'polled',
@@ -18,7 +20,7 @@ export const COUNTS = [
 
 export type Counts = Partial<Record<(typeof COUNTS)[number], number>>;
 
-/** Adds to the sums. */
+/** Increments a counter. */
 export type Count = (name: (typeof COUNTS)[number], amount?: number) => void;
 
 const TELL_MS = 500;

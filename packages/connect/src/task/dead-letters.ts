@@ -1,4 +1,6 @@
-/** The dead-letter topic of a sink: records as they were read, with Kafka Connect's headers that say why they are there. */
+/**
+ * A sink's dead letter queue. Records are written as they were consumed, with Kafka Connect's error context headers.
+ */
 import type { BarnabasClient, ConsumerRecord, Producer } from '@barnabas/client';
 import type { ConnectorConfig, SinkRecord } from '../api.js';
 import { SINK_KEYS } from '../config/connector-keys.js';
@@ -34,14 +36,14 @@ export class DeadLetters {
     if (this.#topic !== '') this.#originals.set(record, raw);
   }
 
-  /** A record that the task has copied is not known: its place is, its bytes are not. */
+  /** Returns the consumed record. If the task passed a copy, only its position is known, not its original bytes. */
   originalOf(record: SinkRecord): ConsumerRecord {
     const { topic, partition, offset, timestampMs } = record;
     const unknown = { topic, partition, offset: Number(offset), timestamp: timestampMs, headers: [] };
     return this.#originals.get(record) ?? { ...unknown, key: null, value: null };
   }
 
-  /** Resolves when the record is written; does nothing where there is no such topic. */
+  /** Resolves once the record is written. Does nothing if there is no dead letter topic. */
   async write(raw: ConsumerRecord, error: StageError): Promise<void> {
     if (this.#topic === '') return;
     this.#producer ??= this.#start();

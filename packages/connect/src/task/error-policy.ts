@@ -1,6 +1,6 @@
 /**
- * What becomes of a record that cannot be converted, transformed or stored: errors.retry.*, errors.tolerance,
- * errors.log.*. Without tolerance the error fails the task.
+ * Handles records that cannot be converted, transformed or stored, according to errors.retry.*, errors.tolerance and
+ * errors.log.*. An error that is not tolerated fails the task.
  */
 import { COMMON_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
@@ -56,7 +56,7 @@ export class ErrorPolicy {
     this.#logsRecords = read.flag('errors.log.include.messages');
   }
 
-  /** Runs `work` again when the schema that it lacked has come, and while its errors may pass and time is left. */
+  /** Retries `work` once a missing schema has arrived, and after retriable errors until the retry timeout expires. */
   async retry<T>(work: () => T, first: unknown): Promise<T> {
     const { signal, count } = this.run;
     let error = first;
@@ -80,7 +80,7 @@ export class ErrorPolicy {
     }
   }
 
-  /** Throws where errors are not tolerated. `place` tells which record it was, without its content. */
+  /** Throws if errors are not tolerated. `place` identifies the record without revealing its content. */
   tolerate(error: StageError, place: string): void {
     this.run.count('failures');
     if (!this.#isTolerant) throw new Error(`Tolerance exceeded in error handler: ${place}`, { cause: error.error });

@@ -1,4 +1,4 @@
-/** Waiting within a task: pauses that grow, and a gate that is closed while the task is paused. */
+/** Waiting within a task: backoff delays, and a gate that is closed while the task is paused. */
 
 /** Resolves after the time, or when the signal is aborted. */
 export function sleep(ms: number, signal: AbortSignal): Promise<void> {

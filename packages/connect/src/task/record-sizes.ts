@@ -1,6 +1,6 @@
 /**
- * Finds records that their topic would refuse for their size. In a transaction such a record would take the others with it,
- * again and again.
+ * Detects records that exceed their topic's size limit. Such a record would abort its entire transaction on every
+ * retry.
  */
 import type { BarnabasClient, ProducerRecord } from '@barnabas/client';
 import { compress } from '@barnabas/protocol';
@@ -21,7 +21,7 @@ export class RecordSizes {
     private readonly compression: CompressionType,
   ) {}
 
-  /** What is wrong with the record's size, and what to do. */
+  /** Describes the problem and the remedy if the record is too large. */
   async fault({ topic, key, value }: ProducerRecord): Promise<string | undefined> {
     const parts = [key ?? null, value];
     const bytes = BATCH_BYTES + parts.reduce((sum, part) => sum + lengthOf(part), 0);

@@ -1,9 +1,12 @@
 /**
- * What a running task tries again, or waits for, as its status tells it. Told once for the same text. A text stays for a
- * while after the task goes on, so that a status shows also what fails every other time.
+ * Reports in a running task's status the operation that it is retrying or waiting for. Repeated messages are reported
+ * once. A message remains briefly after the task recovers, so that intermittent failures are visible too.
  */
 
-/** The runtime repeats calls of the task; the connector has requests and connections of its own; a sink waits for topics. */
+/**
+ * The source of a retry: the runtime's calls to the task, the connector's own requests and connections, or a sink
+ * waiting for topics.
+ */
 export type RetryingPart = 'runtime' | 'connector' | 'topics';
 
 const HOLD_MS = 10_000;
@@ -18,7 +21,7 @@ export class Retrying {
     private readonly holdMs = HOLD_MS,
   ) {}
 
-  /** Without a text the part goes on as it should. */
+  /** Sets the message for `part`. Omit `text` when the part has recovered. */
   set(part: RetryingPart, text?: string): void {
     if (text === undefined) this.#texts.delete(part);
     else this.#texts.set(part, text);

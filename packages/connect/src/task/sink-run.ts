@@ -1,9 +1,8 @@
 /**
- * A sink task at work: reads as a member of the group `connect-NAME`, converts, transforms, puts, and commits what the
- * target has.
+ * Runs a sink task: consumes as a member of the group `connect-NAME`, converts and transforms records, passes them to
+ * `put`, and commits the offsets that the target system has stored.
  *
- * Calls of the task go through one line: `put` of a batch, and `open` and `close`, which come when the group moves
- * partitions, never overlap.
+ * Calls to the task are serialized: `put` never overlaps with the `open` and `close` calls of a rebalance.
  */
 import type { BarnabasClient, Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
 import type { GivenPartition, SinkRecord, SinkTask, TopicPartitionOffset } from '../api.js';
@@ -26,7 +25,7 @@ import type { TaskRun } from './spec.js';
 const POLL_MS = 500;
 const FIRST_RETRY_MS = 100;
 
-/** The group whose members are the tasks of a sink: Kafka Connect's name. */
+/** The consumer group of a sink's tasks, named as in Kafka Connect. */
 export const sinkGroup = (connector: string): string => `connect-${connector}`;
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;

@@ -1,4 +1,4 @@
-/** A source task at work: polls, transforms, converts, writes records with their offsets. */
+/** Runs a source task: polls it, transforms and converts its records, and writes them with their offsets. */
 import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
 import type { SourceRecord, SourceTask } from '../api.js';
 import { SOURCE_KEYS } from '../config/connector-keys.js';
@@ -33,7 +33,7 @@ const IDLE_MS = 50;
  */
 const TRANSACTION_MS = 60_000;
 
-/** Kafka Connect's. */
+/** A source task's transactional id, named as in Kafka Connect. */
 export const transactionalIdOf = (groupId: string, connector: string, task: number): string =>
   `${groupId}-${connector}-${task}`;
 
@@ -125,7 +125,7 @@ export class SourceRun {
     await this.#commit();
   }
 
-  /** Ends what is left of the run, whatever happened. */
+  /** Releases the run's remaining resources, regardless of how it ended. */
   async close(): Promise<void> {
     await this.#writer.abandon();
   }

@@ -1,14 +1,14 @@
 /**
- * Writes a source's records and its offsets. Exactly once: both in one transaction, which has whole batches and ends as
- * soon as they are sent, or after an interval. Otherwise: offsets follow, after an interval, once everything before them
- * was acknowledged.
+ * Writes a source's records and offsets. In exactly-once mode, both go into one transaction, which contains whole
+ * batches and commits as soon as they are sent, or after an interval. Otherwise, offsets are written periodically, once
+ * all earlier records have been acknowledged.
  *
- * The task goes on while a transaction ends; what it brings meanwhile shares the next one. So a source that brings single
- * records is not held up by a commit for each.
+ * The task continues while a transaction commits, and the records that it returns meanwhile share the next one. A
+ * source that returns one record at a time therefore does not wait for a commit per record.
  *
  * Invariants:
  *   SW1  an offset is committed only if every record up to it was written
- *   SW2  after a failure nothing more is written: the task begins again from the last committed offsets
+ *   SW2  nothing is written after a failure: the task restarts from the last committed offsets
  */
 import type { Producer, ProducerRecord } from '@barnabas/client';
 import type { SourceRecord } from '../api.js';
@@ -24,12 +24,12 @@ export interface SourceWriterOptions {
   readonly connector: string;
   readonly offsetTopic: string;
   readonly isTransactional: boolean;
-  /** 0: a transaction ends when its batches are sent. ms. */
+  /** The commit interval in milliseconds. With 0, a transaction commits as soon as its batches are sent. */
   readonly intervalMs: number;
   readonly count: Count;
 }
 
-/** `produced` undefined: the record is dropped, and its offset is passed all the same. */
+/** If `produced` is undefined, the record is dropped but the offset still advances. */
 export interface WrittenRecord {
   readonly source: SourceRecord;
   readonly produced: ProducerRecord | undefined;
@@ -56,7 +56,7 @@ export class SourceWriter {
     this.#producer = options.producer;
   }
 
-  /** Resolves when there is room for more. Rejects with what could not be written, also earlier. */
+  /** Resolves when there is capacity for more records. Rejects if this or an earlier write failed. */
   async write(batch: readonly WrittenRecord[]): Promise<void> {
     this.check();
     for (const record of batch) this.#queue.push(record);
@@ -84,7 +84,7 @@ export class SourceWriter {
     }
   }
 
-  /** Commits what was written. */
+  /** Commits the records written so far. */
   commit(): Promise<void> {
     return this.#inTurn(async () => {
       await this.#sendQueued();
@@ -97,7 +97,7 @@ export class SourceWriter {
     return this.#committed.splice(0);
   }
 
-  /** Throws what has failed, if anything has. */
+  /** Throws the failure, if there has been one. */
   check(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
@@ -112,7 +112,7 @@ export class SourceWriter {
     this.#failed.abort();
   }
 
-  /** Nothing more is committed. */
+  /** Stops without committing anything further. */
   async abandon(): Promise<void> {
     clearTimeout(this.#timer);
     this.#fail(new Error('the task has ended'));

@@ -1,4 +1,4 @@
-/** A task as plain data, so that it can be handed to a thread; what it tells, and what it is told. */
+/** Describes a task as plain data that can be passed to a thread, along with the task's events and controls. */
 import type { Connector, ConnectorConfig } from '../api.js';
 import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
 import type { Count, Counts } from './counts.js';
@@ -19,31 +19,31 @@ export interface TaskSpec {
 
 export interface TaskListener {
   onState(state: 'RUNNING' | 'PAUSED'): void;
-  /** What the task tries again while it runs; undefined: nothing any more. */
+  /** Describes the operation that the running task is retrying, or undefined once it has recovered. */
   onRetrying(text: string | undefined): void;
   /** The task reads or writes this topic. */
   onTopic(topic: string): void;
   onLog(level: 'info' | 'warn', message: string): void;
-  /** The connector is to divide its work again. */
+  /** The task requests that the connector regenerate its task configurations. */
   onReconfigure(): void;
-  /** What has happened since the last call. */
+  /** Reports counter increments since the last call. */
   onCounts(counts: Counts): void;
 }
 
-/** A task under way. */
+/** A handle to a running task. */
 export interface RunningTask {
-  /** Resolves when the task has stopped as told; rejects with why it failed. */
+  /** Resolves when the task has stopped on request. Rejects with the error if it fails. */
   readonly done: Promise<void>;
   setPaused(isPaused: boolean): void;
-  /** What was handed over is committed before `done` resolves. */
+  /** Stops the task. Records already handed over are committed before `done` resolves. */
   stop(): void;
 }
 
-/** What both kinds of run know of themselves. */
+/** The context shared by source and sink runs. */
 export interface TaskRun {
   readonly spec: TaskSpec;
   readonly settings: WorkerSettings;
-  /** The connector's, with defaults and secrets. */
+  /** The connector's configuration, with defaults applied and secrets resolved. */
   readonly config: ConnectorConfig;
   readonly taskConfig: ConnectorConfig;
   readonly signal: AbortSignal;

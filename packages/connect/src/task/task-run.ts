@@ -1,4 +1,4 @@
-/** One run of a task, from its start to its stop or failure, in whatever thread this is called in. */
+/** Runs a task once in the calling thread, from startup until it stops or fails. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Connector, SinkTask, SourceTask } from '../api.js';
 import { allKeys } from '../config/all-keys.js';

@@ -1,4 +1,4 @@
-/** The other side of thread.ts: runs one task in this thread. */
+/** The thread entry point for thread.ts. It runs one task. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { rewordError, toError } from '../errors.js';
 import { importConnectors } from '../worker/plugins.js';

@@ -1,6 +1,6 @@
 /**
- * A task in a thread of its own: one that blocks, leaks or ends its thread does not touch the others. Messages are
- * plain data; the thread (thread-main.ts) has its own connections, converters and copy of the connector.
+ * Runs a task in its own thread, so that a task that blocks, leaks or exits does not affect the others. Messages are
+ * plain data. The thread (thread-main.ts) has its own connections, converters and copy of the connector.
  */
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -25,7 +25,7 @@ export type FromThread =
   | { readonly kind: 'done' }
   | { readonly kind: 'failed'; readonly error: Error };
 
-/** Functions cannot go to another thread: the client there logs on standard error by itself. */
+/** Functions cannot be passed to another thread, so the client in that thread logs directly to standard error. */
 export function plainSpec({ client: { environment: _, ...client }, ...spec }: TaskSpec): TaskSpec {
   return { ...spec, client };
 }

@@ -8,7 +8,7 @@ import type { ConnectRecord, Kind, SideTransform, SideValue, Transform } from '.
 
 const isAbsent = (value: unknown): boolean => value === null || value === undefined;
 
-/** Applies `change` to the side; a value that is null passes as it is. */
+/** Applies `change` to the key or value. Null passes through unchanged. */
 export const onSide =
   (side: 'key' | 'value', change: (value: SideValue, record: ConnectRecord) => SideValue): Transform =>
   (record) => {

@@ -1,4 +1,4 @@
-/** A struct or a map as a list of its fields, so that transforms treat values with and without schemas alike. */
+/** Represents a struct or map as a list of fields, so that transforms handle values with and without schemas alike. */
 import type { Schema } from '../api.js';
 import { isObject } from '../data/schema.js';
 import type { SideValue } from './transform.js';
@@ -30,7 +30,7 @@ export function fieldsOf({ schema, value }: SideValue, purpose: string, fillsDef
 /** The schema that was last made from another: most records of a topic share theirs, and converters write each once. */
 const madeFrom = new WeakMap<Schema, Schema>();
 
-/** The value with other fields, and its schema, if it had one. */
+/** Returns the value with its fields replaced, and with an updated schema if it had one. */
 export function withFields({ schema }: SideValue, fields: readonly Field[]): SideValue {
   const value = Object.fromEntries(fields.map(({ name, value: member }) => [name, member]));
   if (schema?.fields === undefined) return { schema, value };
@@ -47,7 +47,10 @@ export function withFields({ schema }: SideValue, fields: readonly Field[]): Sid
   return { schema: made, value };
 }
 
-/** The names in `a.b`. One with dots stands in backticks, and a backtick in it behind a backslash: `` `a.b`.c ``. */
+/**
+ * Splits a path such as `a.b`. A name with dots is quoted in backticks, and a backtick in it is escaped with a
+ * backslash: `` `a.b`.c ``.
+ */
 export function fieldPath(text: string): readonly string[] {
   const names: string[] = [];
   for (let at = 0; at <= text.length; ) {

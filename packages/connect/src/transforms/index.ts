@@ -91,7 +91,7 @@ export function transformKeys(config: ConnectorConfig): readonly ConfigKey[] {
   return [...keysOf('transforms', TRANSFORMS), ...keysOf('predicates', PREDICATES)];
 }
 
-/** What a configuration says is wrong, by key: for validation, which names every error at once. */
+/** A configuration error for one key. Validation collects these to report all errors at once. */
 export type Problem = readonly [key: string, value: string | undefined, error: string];
 
 export function checkTransforms(config: ConnectorConfig): readonly Problem[] {
@@ -128,7 +128,7 @@ function checkPart<Made>(group: string, { alias, className, kind, config }: Part
   }
 }
 
-/** Throws an Error for a configuration that checkTransforms refuses. */
+/** Builds the transform chain. Throws an Error for a configuration that checkTransforms rejects. */
 export function makeTransforms(config: ConnectorConfig): Transform {
   const [problem] = checkTransforms(config);
   if (problem !== undefined) throw new Error(`${problem[0]}: ${problem[2]}`);

@@ -1,15 +1,15 @@
-/** What single message transforms work on, and what they share. */
+/** Types and helpers shared by single message transforms (SMTs). */
 import { numberOf } from '@barnabas/protocol';
 import type { ConfigKey, ConnectHeader, ConnectorConfig, Schema } from '../api.js';
 import { key } from '../config/keys.js';
 import type { ConfigReader } from '../config/keys.js';
 
-/** A record on its way: of a source before it is written, of a sink after it was read. */
+/** A record being transformed: a source record before it is written, or a sink record after it is read. */
 export interface ConnectRecord {
   readonly topic: string;
-  /** undefined: chosen by the key. */
+  /** If undefined, the partition is chosen from the key. */
   readonly partition: number | undefined;
-  /** Of a sink's record. */
+  /** Set for sink records only. */
   readonly offset?: bigint;
   readonly timestampMs: number | undefined;
   readonly keySchema: Schema | undefined;
@@ -19,7 +19,7 @@ export interface ConnectRecord {
   readonly headers: readonly ConnectHeader[];
 }
 
-/** undefined: the record is dropped. Throws for a record that it cannot take. */
+/** Returns undefined to drop the record. Throws if the record cannot be transformed. */
 export type Transform = (record: ConnectRecord) => ConnectRecord | undefined;
 export type Predicate = (record: ConnectRecord) => boolean;
 
@@ -28,7 +28,7 @@ export interface Kind<Made> {
   make(config: ConfigReader, all: ConnectorConfig): Made;
 }
 
-/** A transform of one side, which exists twice: `$Key` and `$Value`. */
+/** A transform with two variants, `$Key` and `$Value`. */
 export type SideTransform = (side: Side) => Kind<Transform>;
 export type Side = 'key' | 'value';
 
@@ -45,7 +45,7 @@ export const take = (record: ConnectRecord, side: Side): SideValue =>
 export const put = (record: ConnectRecord, side: Side, { schema, value }: SideValue): ConnectRecord =>
   side === 'key' ? { ...record, keySchema: schema, key: value } : { ...record, valueSchema: schema, value };
 
-/** A text in a configuration as the JSON value that it is, or as itself. */
+/** Parses a configuration value as JSON, or returns it as a string if it is not valid JSON. */
 export function literal(text: string): unknown {
   if (text === 'true' || text === 'false') return text === 'true';
   // 007 is no number of JSON: its digits mean something.
@@ -62,7 +62,7 @@ export function define(
   return key(name, type, fallback, fallback === undefined ? 'high' : 'medium', documentation, validate);
 }
 
-/** Of transforms that read fields. */
+/** A configuration key of the transforms that read fields. */
 export const FILLS_DEFAULTS = 'replace.null.with.default';
 export const fillsDefaults = define(
   FILLS_DEFAULTS,

@@ -1,9 +1,9 @@
 /**
- * What one worker of the group does for all: has connectors divide their work into tasks, and shares the tasks out.
- * Each connector is handled on its own, so that one that hangs or fails holds up no other.
+ * The leader's duties in a worker group: it has connectors generate task configurations, and assigns the tasks to
+ * workers. Connectors are handled independently, so one that hangs or fails does not block the others.
  *
- * Another worker may still believe that it leads. Changes go through Table.update, so both decide on the newest state,
- * and the later plan counts.
+ * Another worker may still believe that it is the leader. All changes go through Table.update, so both act on the
+ * latest state, and the later plan wins.
  */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Backoff, Logger } from '@barnabas/common';
@@ -54,7 +54,7 @@ export class Leader {
     this.#timer = setInterval(() => this.look(), LOOK_MS);
   }
 
-  /** Something has changed. */
+  /** Re-evaluates the state after a change. */
   look(): void {
     if (this.#isOver || !this.parts.members.isLeader) return;
     this.#isDue = true;

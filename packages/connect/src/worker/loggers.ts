@@ -1,6 +1,6 @@
 /**
- * Levels of what this worker logs, by name: `root`, and `connector.NAME` for what concerns one connector. A name without
- * a level of its own has root's.
+ * This worker's log levels, by logger name: `root`, and `connector.NAME` for each connector. A logger without its own
+ * level inherits root's.
  */
 import type { LogFacts, Logger } from '@barnabas/common';
 
@@ -9,7 +9,7 @@ export type Level = (typeof LEVELS)[number];
 
 export interface LoggerLevel {
   readonly level: Level;
-  /** ms since 1970; null: never changed. */
+  /** Milliseconds since the Unix epoch, or null if the level was never changed. */
   readonly last_modified: number | null;
 }
 
@@ -32,14 +32,14 @@ export class Loggers {
     this.#levels.set(name, { level, last_modified: Date.now() });
   }
 
-  /** A level for all workers, which counts again only when it changes. */
+  /** Applies a cluster-wide level. It is applied again only when it changes. */
   follow(name: string, level: Level): void {
     if (this.#followed.get(name) === level) return;
     this.#followed.set(name, level);
     this.set(name, level);
   }
 
-  /** A logger that leaves out what is below the level of its name. */
+  /** Returns a logger that drops messages below the level set for its name. */
   wrap(logger: Logger): Logger {
     const isOn = (level: Level, facts: LogFacts = {}) => {
       const own =

@@ -1,6 +1,6 @@
 /**
- * The workers of a group. All of them subscribe to the topic of connectors, which has one partition: the group protocol
- * gives it to one worker, and that one leads. It decides which worker runs which task; see leader.ts.
+ * Worker group membership and leader election. All workers subscribe to the single-partition connector topic, and the
+ * worker that is assigned the partition becomes the leader. The leader assigns tasks to workers; see leader.ts.
  */
 import { Membership } from '@barnabas/client';
 import type { BarnabasClient, GroupTopicPartition } from '@barnabas/client';
@@ -10,12 +10,12 @@ export interface Members {
   /** This worker: see workerName. */
   readonly worker: string;
   readonly isLeader: boolean;
-  /** The workers that there are. */
+  /** Lists the current workers. */
   list(): Promise<readonly string[]>;
   leave(): Promise<void>;
 }
 
-/** A worker that is alone. */
+/** The membership of a standalone worker. */
 export const alone = (worker: string): Members => ({
   worker,
   isLeader: true,

@@ -1,16 +1,16 @@
 /**
- * What the tables hold, with types. Keys of the table of connectors:
+ * Typed views of the shared tables. The connector table has these keys:
  *
- *   connector-NAME      the configuration as given, and a version that each change renews
+ *   connector-NAME      the submitted configuration, and a version that changes with each update
  *   target-state-NAME   STARTED, PAUSED or STOPPED
- *   tasks-NAME          the tasks' configurations, made from one version of the connector's
- *   held-NAME           the worker that changes its offsets: no task runs meanwhile
- *   restart-NAME        a mark for each task that was told to restart
- *   logger-NAME         the level that all workers log at
- *   plan                the workers, and which task each of them runs
+ *   tasks-NAME          the task configurations, generated from one version of the connector's
+ *   held-NAME           the worker that is altering the connector's offsets; no task runs meanwhile
+ *   restart-NAME        a marker for each task with a restart request
+ *   logger-NAME         a cluster-wide log level
+ *   plan                the workers and their task assignments
  *
- * Keys of the table of status: status-connector-NAME, status-task-NAME-ID, and status-topic-TOPIC:connector-NAME for
- * each topic that a connector has used.
+ * The status table has status-connector-NAME, status-task-NAME-ID, and status-topic-TOPIC:connector-NAME for each topic
+ * that a connector has used.
  */
 import type { ConnectorConfig } from '../api.js';
 import type { Table } from '../storage/table.js';
@@ -25,7 +25,7 @@ export interface StoredConnector {
 }
 
 export interface StoredTasks {
-  /** Of the connector's configuration that they were made from. */
+  /** The version of the connector configuration that the tasks were generated from. */
   readonly version: string;
   readonly tasks: readonly ConnectorConfig[];
 }
@@ -40,21 +40,21 @@ export type TaskState = 'RUNNING' | 'PAUSED' | 'FAILED' | 'UNASSIGNED' | 'RESTAR
 
 export interface StoredStatus {
   readonly state: TaskState;
-  /** While a run of the task is under way, or about to begin: see WantedTask. */
+  /** Set while the task is running or about to start. See WantedTask. */
   readonly division?: string;
-  /** Of the run that this is said of: see ConnectorTable.restartMark. */
+  /** The restart marker of the run that this status describes. See ConnectorTable.restartMark. */
   readonly restartMark?: string;
-  /** The worker in the group that said so. */
+  /** The worker that reported this status. */
   readonly worker: string;
-  /** Why it has failed, or what it tries again while it runs. */
+  /** The cause of the failure, or the operation that a running task is retrying. */
   readonly trace?: string;
-  /** How often it has failed since it last ran for long. */
+  /** The number of failures since the task last ran for an extended period. */
   readonly failures?: number;
-  /** When it is started again. ms since 1970. */
+  /** The time of the next restart, in milliseconds since the Unix epoch. */
   readonly restartAtMs?: number;
 }
 
-/** A run of the task is under way, or about to begin. */
+/** Whether the task is running or about to start. */
 export const isUnderWay = ({ state, division }: StoredStatus): boolean =>
   state !== 'UNASSIGNED' || division !== undefined;
 
@@ -71,7 +71,7 @@ export const KEYS = {
   topic: (name: string, topic: string) => `status-topic-${topic}:connector-${name}`,
 } as const;
 
-/** A worker in its group is `host:port#life`: where its REST interface answers, and which of its lives it is. */
+/** A worker's id in its group is `host:port#life`: its REST address, and an id for this incarnation. */
 export const workerName = (worker: string): string => worker.slice(0, worker.lastIndexOf('#'));
 
 const NO_PLAN: StoredPlan = { workers: [], owners: {} };
@@ -96,25 +96,25 @@ export class ConnectorTable {
     return (this.table.get(KEYS.targetState(name)) as { state: TargetState } | undefined)?.state ?? 'STARTED';
   }
 
-  /** Its tasks are to run, or to be there and pause. */
+  /** Whether the connector should have tasks, either running or paused. */
   isActive(name: string): boolean {
     if (this.targetState(name) === 'STOPPED') return false;
     const holder = (this.table.get(KEYS.held(name)) as { worker: string } | undefined)?.worker;
     return holder === undefined || !this.plan.workers.includes(holder);
   }
 
-  /** Those made from the configuration in force; undefined while they are being made. */
+  /** The task configurations for the current connector configuration, or undefined while they are being generated. */
   tasks(name: string): readonly ConnectorConfig[] | undefined {
     const stored = this.table.get(KEYS.tasks(name)) as StoredTasks | undefined;
     return stored?.version === this.connector(name)?.version ? stored?.tasks : undefined;
   }
 
-  /** Also those of the configuration before. */
+  /** The latest task configurations, even if they belong to the previous connector configuration. */
   lastTasks(name: string): readonly ConnectorConfig[] {
     return (this.table.get(KEYS.tasks(name)) as StoredTasks | undefined)?.tasks ?? [];
   }
 
-  /** Another text after each time that the task was told to restart. */
+  /** A string that changes with each restart request for the task. */
   restartMark(name: string, task: number): string {
     const marks = this.table.get(KEYS.restart(name)) as Readonly<Record<string, string>> | undefined;
     return marks?.[task] ?? '';

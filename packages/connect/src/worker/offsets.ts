@@ -1,4 +1,4 @@
-/** Offsets of connectors as the REST interface shows and takes them: of sources their own, of sinks those of their group. */
+/** Connector offsets in the REST API's format: source offsets for sources, and consumer group offsets for sinks. */
 import type { OffsetToCommit } from '@barnabas/client';
 import type { SourcePosition } from '../api.js';
 import { badRequest } from '../errors.js';
@@ -14,7 +14,7 @@ export interface ShownOffset {
 
 export interface OffsetChange {
   readonly partition: SourcePosition;
-  /** null: forget it. */
+  /** Null deletes the offset. */
   readonly offset: SourcePosition | null;
 }
 
@@ -39,7 +39,7 @@ export async function offsetsOf(
   }
 }
 
-/** No task of the connector may run. Without changes every offset is forgotten. */
+/** Requires that none of the connector's tasks is running. If no changes are given, all offsets are reset. */
 export async function alterOffsets(
   worker: Worker,
   name: string,

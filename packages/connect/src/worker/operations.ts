@@ -1,6 +1,6 @@
 /**
- * What the REST interface and the command line ask for: changes and views of connectors. Any worker of a group answers;
- * changes go into the tables, and the workers concerned see them there.
+ * The connector queries and updates behind the REST API and the CLI. Any worker in a group can serve them: updates are
+ * written to the shared tables, where the affected workers pick them up.
  */
 import { randomUUID } from 'node:crypto';
 import { stringifyJson } from '@barnabas/protocol';
@@ -26,7 +26,10 @@ export interface ConnectorInfo {
   readonly type: 'source' | 'sink' | 'unknown';
 }
 
-/** `failures` and `restart_at` are ours, and `trace` of a task that runs: what it tries again. The rest is Kafka Connect's. */
+/**
+ * The state of a connector or task in Kafka Connect's format, with these extensions: `failures`, `restart_at`, and
+ * `trace` for a running task, which describes the operation being retried.
+ */
 export interface StateInfo {
   readonly state: TaskState;
   readonly worker_id: string;
@@ -156,7 +159,7 @@ export class Operations {
 
   // --- changes ---
 
-  /** Rejects for a class that is not known. */
+  /** Validates a connector configuration. Rejects if the class is unknown. */
   validate(className: string, config: ConnectorConfig): Promise<readonly KeyReport[]> {
     return validate(this.worker.plugins.get(className), config, this.worker.settings);
   }
@@ -173,7 +176,7 @@ export class Operations {
     return this.info(name);
   }
 
-  /** Creates or replaces. */
+  /** Creates a connector or replaces its configuration. */
   async replace(
     name: string,
     given: ConnectorConfig,
@@ -183,7 +186,7 @@ export class Operations {
     return { info: this.info(name), isNew };
   }
 
-  /** null removes a key. */
+  /** Updates individual configuration keys. A null value removes the key. */
   async patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo> {
     this.#stored(name);
     await this.#write(name, () => {
@@ -234,7 +237,7 @@ export class Operations {
     });
   }
 
-  /** Without tasks named: of all of them, or those that have failed. */
+  /** Restarts tasks. If none are specified, restarts either all tasks or only the failed ones. */
   async restart(
     name: string,
     which: { readonly tasks?: readonly number[]; readonly onlyFailed?: boolean },
@@ -262,14 +265,14 @@ export class Operations {
     };
   }
 
-  /** On every worker. */
+  /** Sets a log level on every worker. */
   async setLoggerLevel(name: string, level: Level): Promise<void> {
     await this.worker.connectors.table.put({ [KEYS.logger(name)]: { level } });
   }
 
   // --- topics and offsets ---
 
-  /** Of a connector that does not exist: none, as in Kafka Connect. */
+  /** Lists the topics that a connector has used. The list is empty for an unknown connector, as in Kafka Connect. */
   topics(name: string): readonly string[] {
     return this.worker.status.topics(name);
   }
@@ -285,8 +288,8 @@ export class Operations {
   }
 
   /**
-   * Sets offsets, or forgets them (`offset` null); all of them where none are named. Tasks stop for as long as it takes,
-   * and go on from the new offsets.
+   * Sets offsets, or deletes those whose `offset` is null. If none are specified, deletes all of them. Tasks stop
+   * during the change and resume from the new offsets.
    */
   async alterOffsets(
     name: string,

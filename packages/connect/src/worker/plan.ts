@@ -1,13 +1,13 @@
-/** Which worker runs which task. Pure: the same input gives the same plan. */
+/** Assigns tasks to workers. Pure and deterministic. */
 
-/** Task, as taskId names it, to worker. */
+/** Maps each task id (see taskId) to its worker. */
 export type Owners = Readonly<Record<string, string>>;
 
 export const taskId = (connector: string, task: number): string => `${connector}:${task}`;
 
 /**
- * Shares tasks out within one of each other. A task stays where it is, unless its worker is gone or has more than its
- * share: the loss of a worker moves only its own tasks.
+ * Balances tasks so that workers' counts differ by at most one. A task moves only if its worker is gone or has more
+ * than its share, so losing a worker moves only that worker's tasks.
  */
 export function makePlan(before: Owners, workers: readonly string[], tasks: readonly string[]): Owners {
   if (workers.length === 0) return {};

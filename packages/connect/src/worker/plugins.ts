@@ -1,6 +1,6 @@
 /**
- * Connectors that this worker knows, by `connector.class`. They come from modules that export `connectors`: npm
- * packages, folders of packages, single files, or objects that a program hands over.
+ * The connector plugins available to this worker, by `connector.class`. They come from modules that export
+ * `connectors`: npm packages, directories of packages, single files, or objects supplied by the application.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -12,11 +12,13 @@ import { badRequest } from '../errors.js';
 export interface Plugin {
   readonly className: string;
   readonly connector: Connector;
-  /** What a thread imports to have the connector; undefined: it exists in this thread alone. */
+  /**
+   * The module that a task thread imports to load the connector. Undefined if the connector exists only in this thread.
+   */
   readonly module: string | undefined;
 }
 
-/** A package that says so is found in a folder of packages, node_modules for example. */
+/** The keyword that marks a package as a plugin in a directory of packages, such as node_modules. */
 export const KEYWORD = 'barnabas-connector';
 
 export class Plugins {
@@ -26,7 +28,7 @@ export class Plugins {
     this.#add(connectors, undefined);
   }
 
-  /** Each place is a package, a folder of packages, or a module's file. Rejects for one that has no connectors. */
+  /** Loads plugins from packages, directories of packages or module files. Rejects if one contains no connectors. */
   async load(places: readonly string[], from: string = process.cwd()): Promise<void> {
     for (const place of places) {
       for (const module of modulesAt(place, from)) this.#add(await importConnectors(module), module);
@@ -37,7 +39,7 @@ export class Plugins {
     return [...this.#byClass.values()].sort((left, right) => (left.className < right.className ? -1 : 1));
   }
 
-  /** By the whole name, its last part, or that without "Connector", as in Kafka Connect. */
+  /** Finds a plugin by full class name, simple name, or simple name without "Connector", as in Kafka Connect. */
   find(name: string): Plugin | undefined {
     const exact = this.#byClass.get(name);
     if (exact !== undefined) return exact;
@@ -65,7 +67,7 @@ export class Plugins {
   }
 }
 
-/** For a thread: its own copy of the connector. */
+/** Imports a module's connectors, giving a task thread its own copy. */
 export async function importConnectors(module: string): Promise<ConnectorModule['connectors']> {
   const loaded = (await import(module)) as Partial<ConnectorModule> & { readonly default?: Partial<ConnectorModule> };
   const connectors = loaded.connectors ?? loaded.default?.connectors;

@@ -1,9 +1,8 @@
 /**
- * One task on this worker: keeps it as it is wanted to be. A task that fails is started again after a pause that grows
- * with each failure, and its status says why it failed and when it is tried next. Of one that runs, the trace says what it
- * tries again.
+ * Keeps one task on this worker in its desired state. A failed task is restarted with increasing backoff, and its
+ * status gives the cause and the time of the next attempt. A running task's trace shows the operation being retried.
  *
- * `want` may be called at any time; the newest wish counts. No two runs of a task overlap on one worker.
+ * `want` may be called at any time, and the latest call wins. Runs of a task never overlap on one worker.
  */
 import type { Backoff } from '@barnabas/common';
 import { traceOf, toError } from '../errors.js';
@@ -12,12 +11,12 @@ import { sleep } from '../task/pace.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/spec.js';
 import type { StoredStatus } from './model.js';
 
-/** What a task shall be. It is started again when `id` changes. */
+/** The desired state of a task. The task restarts when `id` changes. */
 export interface WantedTask {
   readonly id: string;
-  /** How the connector has divided its work: runs of two divisions would do the same work twice. */
+  /** Identifies how the connector split its work. Tasks from two different divisions would duplicate work. */
   readonly division: string;
-  /** Another text after each time that the task was told to restart. */
+  /** A string that changes with each restart request for the task. */
   readonly restartMark: string;
   readonly spec: TaskSpec;
   readonly isPaused: boolean;
@@ -57,7 +56,7 @@ export class TaskSupervisor {
     this.done = this.#keep();
   }
 
-  /** undefined: stop for good. */
+  /** Sets the desired state. Undefined stops the task permanently. */
   want(wanted: WantedTask | undefined): void {
     const before = this.#wanted;
     if (before === undefined) return;

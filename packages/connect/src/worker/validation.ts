@@ -1,4 +1,4 @@
-/** Everything that is wrong with a connector's configuration, at once. */
+/** Validates a connector configuration and reports all errors at once. */
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
 import { checkKeys } from '../config/keys.js';
@@ -93,7 +93,7 @@ function onceProblem(name: string, config: ConnectorConfig, isExactlyOnce: boole
   return 'This worker does not have exactly-once source support enabled.';
 }
 
-/** Throws what Kafka Connect answers to a configuration with errors. */
+/** Throws Kafka Connect's error response if the reports contain errors. */
 export function mustBeValid(reports: readonly KeyReport[]): void {
   const errors = reports.flatMap((report) => report.errors);
   if (errors.length === 0) return;

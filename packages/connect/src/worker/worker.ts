@@ -1,8 +1,8 @@
 /**
- * A Connect worker: runs the tasks that the plan gives it, and leads if the group says so. What connectors there are
- * and what they shall do is read from tables that all workers see; nothing is sent from worker to worker.
+ * A Connect worker. It runs its assigned tasks and acts as the leader when elected. Connectors and their target states
+ * are read from shared tables; workers never contact each other directly.
  *
- * A task that moves here starts when its last worker has said that it stopped, or is gone.
+ * A task reassigned to this worker starts once its previous worker has reported it stopped or has left the group.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
@@ -44,11 +44,11 @@ export interface WorkerOptions {
   readonly config: ConnectorConfig;
   /** Shares its connectors with the other workers of `group.id`. Otherwise it keeps them in memory. */
   readonly isDistributed: boolean;
-  /** `host:port` of its REST interface, which names it. */
+  /** The `host:port` of the worker's REST API, which is also the worker's name. */
   readonly address: string;
-  /** Beside those of plugin.path. Their tasks run in this thread. */
+  /** Connectors in addition to those in plugin.path. Their tasks run in this thread. */
   readonly connectors?: ConnectorModule['connectors'];
-  /** Modules with connectors, beside plugin.path. */
+  /** Modules to load connectors from, in addition to plugin.path. */
   readonly modules?: readonly string[];
   readonly client?: ClientSettings;
   readonly logger?: Logger;
@@ -118,7 +118,7 @@ export class Worker {
     this.#onChange();
   }
 
-  /** Resolves when the worker has read all that is stored, and works. */
+  /** Resolves once the worker has read all stored state and is running. */
   static async start(options: WorkerOptions): Promise<Worker> {
     const config = await resolveSecrets(options.config, providersOf(options.config));
     const settings = workerSettings(config);
@@ -163,7 +163,10 @@ export class Worker {
     return this.#members.worker;
   }
 
-  /** Stops its tasks, which go to the other workers. Takes a bounded time, also where the cluster cannot be reached. */
+  /**
+   * Stops the worker's tasks, which move to other workers. Completes in bounded time even if the cluster is
+   * unreachable.
+   */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -1,4 +1,4 @@
-/** Values as avsc reads and writes them, and as connectors see them, by an Avro schema. Does no I/O. */
+/** Converts between avsc values and connector values according to an Avro schema. Performs no I/O. */
 import { ExactNumber, asDouble, numberOf, numberOfFloat } from '@barnabas/protocol';
 import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes } from '../../data/decimal.js';
@@ -11,7 +11,7 @@ import type { AvroObject, AvroSchema } from './avro-schema.js';
 export interface Codec {
   readonly schema: Schema;
   read(value: unknown): unknown;
-  /** Throws an Error for what the type does not hold. */
+  /** Throws an Error if the value does not fit the type. */
   write(value: unknown): unknown;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Avro, with schemas of a registry as Confluent's AvroConverter has them, or with one schema that the configuration
- * names; then records are Avro's plain binary form.
+ * The Avro converter. It uses a schema registry, like Confluent's AvroConverter, or a single configured schema, in
+ * which case records are plain Avro binary.
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { Type } from 'avsc';

@@ -1,6 +1,6 @@
 /**
- * Avro schemas for Connect's. Properties, names and logical types are those of Confluent's converter, which reads the
- * same Connect schema back from them.
+ * Converts Connect schemas to Avro schemas. Properties, names and logical types match Confluent's converter, so that it
+ * recovers the same Connect schema.
  */
 import { stringifyJson } from '@barnabas/protocol';
 import type { Schema, SchemaType } from '../../api.js';

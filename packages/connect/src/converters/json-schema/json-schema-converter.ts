@@ -1,4 +1,7 @@
-/** JSON with schemas of a registry, as Confluent's JsonSchemaConverter has them. Values are written as JsonConverter does. */
+/**
+ * The JSON Schema converter. It uses a schema registry, like Confluent's JsonSchemaConverter, and serializes values as
+ * JsonConverter does.
+ */
 import { parseJson, parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, Schema } from '../../api.js';
 import { ConfigReader } from '../../config/keys.js';

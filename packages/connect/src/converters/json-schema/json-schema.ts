@@ -1,6 +1,6 @@
 /**
- * JSON schemas for Connect's, and back. Properties and titles are those of Confluent's converter, which reads the same
- * Connect schema from them.
+ * Converts between Connect schemas and JSON Schema. Properties and titles match Confluent's converter, so that it
+ * recovers the same Connect schema.
  */
 import type { Schema, SchemaField, SchemaType } from '../../api.js';
 import { isObject, LOGICAL, optional } from '../../data/schema.js';
@@ -15,7 +15,7 @@ export interface JsonSchemaOptions {
   readonly isNumeric: boolean;
 }
 
-/** `valueOf` writes a default, as values are written. */
+/** Converts a Connect schema to JSON Schema. `valueOf` serializes default values. */
 export function toJsonSchema(
   schema: Schema,
   options: JsonSchemaOptions,
@@ -67,7 +67,9 @@ function typeOf(
   }
 }
 
-/** undefined: nothing in Connect is like it, and values have no schema. `valueOf` reads a default. */
+/**
+ * Returns undefined if Connect has no equivalent, in which case values are schemaless. `valueOf` parses default values.
+ */
 export function fromJsonSchema(
   root: unknown,
   valueOf: (schema: Schema, value: unknown) => unknown,

@@ -1,4 +1,4 @@
-/** Values as protobufjs has them, and as connectors see them, by a message's type. Does no I/O. */
+/** Converts between protobufjs values and connector values according to a message type. Performs no I/O. */
 import { ExactNumber, asDouble, numberOfFloat } from '@barnabas/protocol';
 import { Enum, MapField, Type } from 'protobufjs';
 import type { Field } from 'protobufjs';
@@ -11,9 +11,9 @@ import { protoName } from './proto-text.js';
 
 export interface Codec {
   readonly schema: Schema;
-  /** `value` as Type.toObject gives it, with long numbers as text. */
+  /** Converts the output of Type.toObject, in which 64-bit integers are strings. */
   read(value: unknown): unknown;
-  /** For Type.fromObject. Throws an Error for what the type does not hold. */
+  /** Returns input for Type.fromObject. Throws an Error if the value does not fit the type. */
   write(value: unknown): unknown;
 }
 

@@ -1,4 +1,6 @@
-/** The text of a .proto file for Connect's schema of a struct: the message first, the messages of its fields in it. */
+/**
+ * Generates a .proto file from a Connect struct schema: one top-level message, with its fields' messages nested in it.
+ */
 import type { Schema, SchemaType } from '../../api.js';
 import { LOGICAL } from '../../data/schema.js';
 
@@ -26,7 +28,7 @@ const DEFAULT_NAME = 'ConnectDefault1';
 
 export const protoName = (name: string): string => name.replace(/[^A-Za-z0-9_]/g, '_').replace(/^(?![A-Za-z])/, 'x');
 
-/** Throws an Error for what no message can hold. */
+/** Throws an Error if the schema cannot be represented as a message. */
 export function toProtoText(schema: Schema): string {
   if (schema.type !== 'struct')
     throw new Error(`a message is a struct, not ${schema.type}: HoistField$Value makes one`);

@@ -1,6 +1,6 @@
 /**
- * Protocol Buffers, with schemas of a registry as Confluent's ProtobufConverter has them, or with one .proto text that
- * the configuration names; then records are plain messages.
+ * The Protobuf converter. It uses a schema registry, like Confluent's ProtobufConverter, or a single configured .proto
+ * definition, in which case records are plain messages.
  */
 import { common, parse, Root, Type } from 'protobufjs';
 import type { NamespaceBase } from 'protobufjs';
