@@ -1,4 +1,4 @@
-/** The kinds of error that a topology or a record can cause. */
+/** Error types for failures caused by a topology or a record. */
 export type StreamsErrorKind =
   /** The topology is invalid. */
   | 'TOPOLOGY'

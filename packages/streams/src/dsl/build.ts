@@ -1,4 +1,7 @@
-/** What the streams and tables of one builder share: the graph, names, and how stores and repartition topics are added. */
+/**
+ * State shared by the streams and tables of one builder: the graph, names, and helpers that add stores and repartition
+ * topics.
+ */
 import { partitionForKey } from '@barnabas/client';
 import { StreamsError } from '../errors.js';
 import { filter } from '../processors/stream-steps.js';

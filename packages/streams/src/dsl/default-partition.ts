@@ -1,8 +1,9 @@
 /**
- * Which partition of an internal topic without serdes has a key.
+ * Maps a key to a partition of an internal topic that has no serdes.
  *
- * A topic that is joined with one from outside, or with one that has serdes, puts each key where that one has it. All others
- * keep to the bytes that earlier releases wrote, whatever is written today: otherwise keys would move away from their state.
+ * A topic that is joined with an external topic, or with one that has serdes, is partitioned like that topic. All
+ * others are partitioned by the key encoding of earlier releases, regardless of the encoding written now. Otherwise
+ * keys would move away from their state.
  */
 import { partitionForKey } from '@barnabas/client';
 import { formerSerde, internalSerde } from '../serdes.js';

@@ -1,4 +1,7 @@
-/** Puts a join by foreign key into the graph: its two topics, and the processors on both sides (see processors/foreign-key-join.ts). */
+/**
+ * Adds a foreign-key join to the graph: its two topics and the processors on both sides (see
+ * processors/foreign-key-join.ts).
+ */
 import {
   answerSubscription,
   joinResponse,

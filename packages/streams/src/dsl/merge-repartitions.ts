@@ -1,12 +1,12 @@
 /**
- * Makes one repartition topic of several behind the same change of the key: the topic moves up to right behind that
- * change, and the steps that kept the key since (filter, mapValues) read from it.
+ * Merges repartition topics that follow the same key-changing operation. The merged topic moves to directly after that
+ * operation, and the key-preserving steps in between (filter, mapValues) read from it.
  *
  *   change -> filter -> topic 1 -> count          change -> topic 1 -> filter -> count
  *          -> topic 2 -> join              becomes                 -> join
  *
- * Runs when the graph is complete, since only then it shows what belongs together. Steps with a store stay where their
- * state is, and so does everything behind them.
+ * Runs once the graph is complete, because only then is it known which topics can be merged. Stateful steps stay with
+ * their state, as does everything downstream of them.
  */
 import type { Serde } from '../serdes.js';
 import type { Topology } from '../topology/graph.js';

@@ -1,6 +1,6 @@
 /**
- * Records of a stream that wait until a table has had a grace period to change (KIP-923). They leave in the order of
- * their times, then in the order in which they came.
+ * Buffers stream records for a grace period, so that a table can receive late updates first (KIP-923). Records are
+ * emitted in timestamp order, then in arrival order.
  *
  *   name of an entry   number (8 bytes)
  *   value              length of the key (4 bytes, -1: none), key, length of the headers (4), headers as JSON, value

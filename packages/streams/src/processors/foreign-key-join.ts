@@ -1,12 +1,12 @@
 /**
- * The join of two tables by a foreign key (KIP-213). The left table's rows subscribe to keys of the right one:
+ * Foreign-key join of two tables (KIP-213). Rows of the left table subscribe to keys of the right table:
  *
  *   left task                                    right task
- *   1. subscribe    -- registration topic -->    2. answerSubscription  keeps it, and looks the right row up
+ *   1. subscribe    -- registration topic -->    2. answerSubscription  stores it and looks up the right row
  *   4. joinResponse <-- response topic --        3. notifySubscribers   when the right row changes
  *
- * A response carries the hash of the left value that subscribed. A left row that has changed since has a newer
- * subscription under way, so a response with another hash is dropped.
+ * A response carries the hash of the left value that subscribed. If the left row has changed since then, a newer
+ * subscription is in flight, so a response with a different hash is dropped.
  */
 import { createHash } from 'node:crypto';
 import { StreamsError } from '../errors.js';

@@ -1,11 +1,11 @@
 /**
- * Aggregation in sliding windows (KIP-450). A window of a key is stored only if it holds a record that its neighbours
- * do not: one ends at each record (its left window), and one begins just after it (its right window, once a later
- * record lies within reach).
+ * Sliding-window aggregation (KIP-450). A key's window is stored only if its records differ from those of its
+ * neighbours. One window ends at each record (its left window), and one starts just after it (its right window, created
+ * once a later record falls within it).
  *
- * Invariants, from which a new window's content is known without reading records again:
- *   SWI1  for each record at t there is the window [t - difference, t]; records before `difference` share [0, difference]
- *   SWI2  for each record at t with a later one up to t + 1 + difference there is the window [t + 1, t + 1 + difference]
+ * These invariants allow a new window's contents to be computed without rereading records:
+ *   SWI1  each record at t has the window [t - difference, t]; records before `difference` share [0, difference]
+ *   SWI2  each record at t with a later record up to t + 1 + difference has the window [t + 1, t + 1 + difference]
  */
 import { Windowed } from '../record.js';
 import type { StreamRecord } from '../record.js';

@@ -1,4 +1,4 @@
-/** Joins of a stream: with another stream within a window, with a table, with a global table. */
+/** Windowed stream-stream joins, stream-table joins, and joins of a stream with a global table. */
 import type { StreamRecord } from '../record.js';
 import type { WindowStore } from '../state/stores.js';
 import type { TimeOrderedBuffer } from '../state/time-ordered-buffer.js';

@@ -1,6 +1,6 @@
 /**
- * The stateless operators of KStream as processors. A function of the application may be asynchronous: its record is
- * forwarded when the answer is there (see KeyOrder for what that means for order).
+ * Processors for the stateless KStream operators. An application's function may be asynchronous, in which case the
+ * record is forwarded when its result is available (see KeyOrder for the ordering guarantees).
  */
 import type { StreamRecord } from '../record.js';
 import type { AnyProcessor, Processor, ProcessorContext } from '../topology/processor.js';

@@ -1,8 +1,9 @@
 /**
- * Holds back a table's updates: until their window closes, or for a time, so that fewer or only final ones leave.
+ * Suppresses a table's updates until their window closes or a time limit expires, so that fewer updates, or only final
+ * results, are emitted.
  *
- * Later operators see the table as it was let out: an update carries the value that left before it, and a lookup finds that
- * value for as long as an update waits.
+ * Downstream operators see the table as emitted: an update carries the previously emitted value, and lookups return
+ * that value while an update is buffered.
  */
 import { StreamsError } from '../errors.js';
 import type { Change, Windowed } from '../record.js';

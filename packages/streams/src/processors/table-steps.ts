@@ -1,4 +1,4 @@
-/** Operators whose output is a table's updates: `Change`s with the new value and, where asked for, the old one. */
+/** Operators that emit table updates: `Change`s with the new value and, if requested, the old value. */
 import type { Change, StreamRecord, ValueAndTimestamp } from '../record.js';
 import type { StateStore, TableStore } from '../state/stores.js';
 import type { AnyProcessor, Processor, ProcessorContext } from '../topology/processor.js';

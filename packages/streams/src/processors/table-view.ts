@@ -1,8 +1,8 @@
 /**
- * Tables as later operators read them: a store, or a computation over the store of a table further up.
+ * The view of a table that downstream operators read: either a store, or a computation over an upstream table's store.
  *
- * An operator that has to take an old value back (an aggregation of a table, an outer join) asks its table to send old
- * values along; the table passes that on until something has a store to know them from.
+ * An operator that must retract old values (a table aggregation, an outer join) asks its table to send them. The
+ * request propagates upstream until it reaches a table with a store that can supply them.
  */
 import type { ValueAndTimestamp } from '../record.js';
 import type { StateStore, TableStore, WindowStore } from '../state/stores.js';

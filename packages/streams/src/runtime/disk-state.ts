@@ -1,9 +1,9 @@
 /**
- * One store of a task on disk. The position in the changelog up to which the store is complete is written in the same
- * atomic batch as the state, so that a crash never leaves the two apart.
+ * One on-disk store of a task. The changelog position up to which the store is complete is written in the same atomic
+ * batch as the state, so the two remain consistent after a crash.
  *
- *   0              the next offset of the changelog to restore from (8 bytes), when the store was complete up to there
- *                  (8 bytes, milliseconds), and the changelog's topic id; stores of earlier versions have the offset only
+ *   0              the next changelog offset to restore from (8 bytes), the time at which the store was complete up to it
+ *                  (8 bytes, milliseconds), and the changelog's topic id; stores of earlier versions have only the offset
  *   1, key         an entry
  */
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';

@@ -1,4 +1,4 @@
-/** Global tables: every instance reads their topics whole, without a group, and keeps them current. */
+/** Keeps global tables up to date. Every instance reads their topics in full, without a consumer group. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import type { StoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';

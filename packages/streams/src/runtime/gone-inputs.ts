@@ -1,6 +1,6 @@
 /**
- * A topic that is deleted while the application runs takes its partitions from the group, and no instance fails by itself.
- * Whoever had one of them says what is missing, once, and again if the topic comes and goes.
+ * Reports input topics that are deleted while the application runs. The group loses their partitions, but no instance
+ * fails. Each instance that had one of the partitions reports the topic once, and again if it is recreated and deleted.
  */
 import type { Notices } from './notices.js';
 

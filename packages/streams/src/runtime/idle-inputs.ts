@@ -1,6 +1,6 @@
 /**
- * Which partitions have nothing to read for now (max.task.idle.ms). A task with several inputs goes on without those;
- * for others it waits, so that records are processed in the order of their times also when an application catches up.
+ * Tracks which partitions currently have nothing to read (max.task.idle.ms). A task with several inputs continues
+ * without idle partitions but waits for the others, so records are processed in timestamp order even while catching up.
  */
 import type { Consumer, TopicPartition } from '@barnabas/client';
 

@@ -1,4 +1,6 @@
-/** The id of an instance, kept beside its state: after a restart it ends the transactions of its life before at once. */
+/**
+ * The instance id, stored next to the state so that a restarted instance immediately ends its previous transactions.
+ */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Which instance has which partition: the group knows, and each member's client id ends in the address where the
- * instance answers queries.
+ * Finds the instance that owns a partition, from the group's assignment. Each member's client id ends with the address
+ * at which the instance serves queries.
  */
 import type { Admin, GroupDescription } from '@barnabas/client';
 import { expectedPartitions } from './standbys.js';

@@ -1,4 +1,6 @@
-/** Repartition and changelog topics: their names, how many partitions each task needs of them, and making them. */
+/**
+ * Names repartition and changelog topics, computes the partition counts that the tasks need, and creates the topics.
+ */
 import type { Admin, NewTopic, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { StreamsError } from '../errors.js';

@@ -1,6 +1,6 @@
 /**
- * The state on this instance's disk: where each store is and which changelog it has, the copies of tasks that other
- * instances have, and the deletion of what has left for good.
+ * Manages this instance's on-disk state: the location and changelog of each store, replicas of tasks owned by other
+ * instances, and deletion of state that has moved away permanently.
  */
 import type { BarnabasClient, TopicPartition } from '@barnabas/client';
 import type { StoreFactory } from '@barnabas/store';

@@ -1,7 +1,8 @@
 /**
- * The lives of this instance in its group. When the group drops it, the consumer joins again by itself, as the same member
- * in a new life: its partitions may have been another's in between. As in Kafka Streams, tasks are of one life. Those of
- * the life before are closed as they are, and their transaction is taken back.
+ * Tracks this instance's incarnations in its group. When the group evicts it, the consumer rejoins automatically as a
+ * new incarnation of the same member, and another member may have owned its partitions in the meantime. As in Kafka
+ * Streams, a task belongs to one incarnation. Tasks of the previous one are closed without committing, and their
+ * transaction is aborted.
  */
 import { setTimeout } from 'node:timers/promises';
 import type { Consumer, ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition } from '@barnabas/client';

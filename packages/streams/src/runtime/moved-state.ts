@@ -1,4 +1,4 @@
-/** Deletes the local state of tasks that other instances have had for a while (state.cleanup.delay.ms). */
+/** Deletes the local state of tasks that have been owned by other instances for state.cleanup.delay.ms. */
 import type { StoreFactory } from '@barnabas/store';
 
 export interface TaskState {

@@ -1,4 +1,7 @@
-/** Words for whoever runs an application that looks at nothing: to its logger if it has one, or else to the standard error. */
+/**
+ * Warnings and errors for the operator, in case the application does not check for them itself. They go to its logger
+ * if it has one, and otherwise to standard error.
+ */
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import type { StreamsOptions } from './options.js';

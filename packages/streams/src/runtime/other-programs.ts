@@ -1,8 +1,8 @@
 /**
- * Instances of one application share its group, its internal topics and its state. A program that was given the id of another
- * one by mistake takes part in the same way, and each counts what the other should. Members of the group send the topics that
- * they read: where these are not those of this topology, the application says so. It is not refused, since during a rolling
- * upgrade instances with the old and the new topology run side by side.
+ * Detects a different program that uses the same application id. Instances of an application share its group, internal
+ * topics and state. A program given that id by mistake shares them too, and each processes records meant for the other.
+ * Group members send the topics that they read, and the application reports any mismatch with its own topology. A
+ * mismatch is not rejected, because the old and new topologies run side by side during a rolling upgrade.
  */
 import type { GroupDescription } from '@barnabas/client';
 import type { Notices } from './notices.js';

@@ -1,6 +1,6 @@
 /**
- * Records on their way to the cluster, and how they are committed: acknowledged before the positions in the input are
- * (at least once), or in one transaction with them (exactly once).
+ * Sends output records to the cluster and commits them. They are either acknowledged before the input offsets are
+ * committed (at-least-once), or committed in the same transaction as the offsets (exactly-once).
  */
 import { createHash } from 'node:crypto';
 import type { ConsumerGroupMetadata, Producer, ProducerRecord, RecordMetadata, TopicPartition } from '@barnabas/client';

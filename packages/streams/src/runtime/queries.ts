@@ -1,4 +1,4 @@
-/** Finds the stores that a query asks for: on this instance, or which other one has them. */
+/** Locates the stores for an interactive query, either on this instance or on the instance that hosts them. */
 import { partitionForKey } from '@barnabas/client';
 import { defaultPartition } from '../dsl/default-partition.js';
 import { StreamsError } from '../errors.js';

@@ -1,6 +1,6 @@
 /**
- * Asks the cluster for an answer before an application asks it for anything else: a wrong address is told as that. While it
- * waits, the client says so.
+ * Checks that the cluster is reachable before the application makes any other request, so that a wrong address is
+ * reported as such. The client reports that it is waiting in the meantime.
  */
 import type { Admin } from '@barnabas/client';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Brings a store on disk up to the end of its changelog, and, for a standby replica, keeps it there. */
+/** Restores an on-disk store to the end of its changelog and, for a standby replica, keeps it up to date. */
 import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { StreamsError } from '../errors.js';

@@ -1,12 +1,12 @@
 /**
- * A task with what surrounds it: its stores on disk, their restoration, the records that wait for it, and its commits.
+ * A task with its runtime state: on-disk stores, their restoration, buffered input records, and commits.
  *
- * A commit of all tasks, in this order, so that a crash between two steps repeats work and loses none:
- *   1. asynchronous steps have ended, and processors hold nothing back
- *   2. output and changelog records are acknowledged; exactly once, their transaction is committed with the positions
- *   3. the stores are written, with their changelog positions
- *   4. at least once, the positions in the input are committed
- *   5. stores that are restored from an input topic are written, with their positions in it
+ * All tasks are committed in this order, so that a crash between two steps can repeat work but cannot lose it:
+ *   1. asynchronous steps finish, and processors flush their buffered records
+ *   2. output and changelog records are acknowledged; with exactly-once, their transaction commits with the offsets
+ *   3. stores are written with their changelog positions
+ *   4. with at-least-once, the input offsets are committed
+ *   5. stores that are restored from an input topic are written with their positions in that topic
  */
 import type { StoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';

@@ -1,10 +1,10 @@
 /**
- * Stores without a changelog that are filled from a topic of the application: they are restored from that topic, whose
- * records pass through the processor that fills the store.
+ * Stores that are populated from one of the application's topics and have no changelog. They are restored by replaying
+ * that topic through the processor that populates the store.
  *
  * Invariants:
- *   SS1  a restored store has the records below the group's committed offset, and no later ones: those are processed next
- *   SS2  such a store is written after the offsets are committed, so that it is never ahead of them (RunningTask)
+ *   SS1  a restored store has exactly the records below the group's committed offset; later records are processed next
+ *   SS2  such a store is written after the offsets are committed, so it is never ahead of them (RunningTask)
  */
 import type { Consumer, TopicPartition } from '@barnabas/client';
 import type { StoreSpec, SubTopology, TimestampExtractor } from '../topology/nodes.js';

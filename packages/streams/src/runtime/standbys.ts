@@ -1,9 +1,9 @@
 /**
- * Copies of the state of tasks that other instances have (num.standby.replicas): a task that comes here goes on from
- * its copy, without waiting for its state.
+ * Standby replicas of tasks owned by other instances (num.standby.replicas). A task that moves to this instance resumes
+ * from its replica instead of waiting for its state to be restored.
  *
- * The group divides partitions by its range assignor, which rests on the order of members alone. So an instance can
- * tell which tasks it would get if others left, and keeps copies of just those.
+ * The group uses the range assignor, which depends only on the order of the members. An instance can therefore predict
+ * which tasks it would receive if others left, and replicates only those.
  */
 import { setTimeout } from 'node:timers/promises';
 import type { TopicPartition } from '@barnabas/client';

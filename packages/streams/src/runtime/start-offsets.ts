@@ -1,4 +1,4 @@
-/** Where partitions without committed positions are read from, if their source says otherwise than the application. */
+/** Start offsets for partitions without a committed offset, when their source overrides the application's setting. */
 import type { Consumer, TopicPartition } from '@barnabas/client';
 import { committedOffsets } from './member-life.js';
 

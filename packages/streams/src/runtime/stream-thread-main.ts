@@ -1,4 +1,4 @@
-/** The other side of stream-threads.ts: runs the application's module in this thread. */
+/** The worker-thread entry point for stream-threads.ts. Runs the application's module in this thread. */
 import path from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { StreamsError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** What an application counts: for `metrics()`, and for the metrics port of its client. */
+/** The application's metrics, exposed through `metrics()` and through its client's metrics port. */
 import type { Counter, Histogram, Metrics } from '@barnabas/common';
 import type { FailedRecord } from '../topology/task.js';
 import type { RunningTask } from './running-task.js';

@@ -1,6 +1,6 @@
 /**
- * The tasks of an instance: which there are, what they read, and their common commits. Everything that touches them
- * runs in one line, `inTurn`, so that processing, commits and rebalances never meet.
+ * The tasks of an instance, their inputs, and their joint commits. All operations on tasks are serialized through
+ * `inTurn`, so processing, commits and rebalances never overlap.
  */
 import type { Consumer, ConsumerGroupMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';

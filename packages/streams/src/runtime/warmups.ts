@@ -1,6 +1,7 @@
 /**
- * Warm-up replicas (KIP-441): an instance that is to get a task from another one copies its state first, and takes the
- * task over when the copy has caught up. Until then the other one goes on. Decides; the copies are kept by Standbys.
+ * Warm-up replicas (KIP-441). An instance that is due to receive a task first replicates its state, and takes over once
+ * the replica has caught up. The current owner keeps processing until then. This file makes the decisions, and Standbys
+ * maintains the replicas.
  */
 import { StreamsError } from '../errors.js';
 

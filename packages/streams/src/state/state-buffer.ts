@@ -1,10 +1,10 @@
 /**
- * The uncommitted part of one store. Processors read and write through it at once; what they write stays in
- * memory until the task commits, so that stored state never runs ahead of the committed input.
+ * The uncommitted part of one store. Processors read and write through it synchronously. Writes stay in memory until
+ * the task commits, so stored state is never ahead of the committed input.
  *
  * Invariants:
- *   SB1  a read sees the newest write of its key: pending, then being committed, then stored
- *   SB2  a change leaves memory only after `committed`
+ *   SB1  a read sees the latest write to its key: pending first, then being committed, then stored
+ *   SB2  a change is removed from memory only after `committed`
  */
 
 /** Stored state as processors read it. Reads answer at once: LevelDB offers that for single keys. */

@@ -1,11 +1,11 @@
 /**
- * For each foreign key, the primary keys of the other table that refer to it: the state of a join by foreign key.
+ * The state of a foreign-key join: for each foreign key, the primary keys in the other table that reference it.
  *
- * The primary keys of one foreign key are spread over buckets by linear hashing: a bucket is split or merged at a
- * time, so that a change touches two or three small entries, and a scan is a few single reads, which LevelDB answers
- * at once.
+ * The primary keys of a foreign key are distributed over buckets by linear hashing. Buckets are split or merged one at
+ * a time, so an update touches two or three small entries, and a scan is a few point reads, which LevelDB serves
+ * synchronously.
  *
- *   key                length of the foreign key (4 bytes), foreign key, number of the bucket (4 bytes)
+ *   key                length of the foreign key (4 bytes), foreign key, bucket number (4 bytes)
  *   value              for each subscription: lengths of primary key (4) and hash (1), partition (4), primary key, hash
  *   bucket 0xffffffff  the number of subscriptions (4) and of buckets (4)
  */

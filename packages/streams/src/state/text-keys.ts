@@ -1,7 +1,8 @@
 /**
- * Reads a store without serdes by its keys' texts. There (see internalSerde) a text that reads as JSON, such as `42`, is in
- * quotation marks, and so is every text of an earlier release: those lie together, away from all others. Both are read side
- * by side, and merged. Of those, texts with quotation marks or control characters keep the place that their escapes give them.
+ * Scans a store without serdes in the order of its string keys. In such a store (see internalSerde), strings that parse
+ * as JSON, such as `42`, are quoted, as are all strings written by earlier releases. Quoted keys sort together, apart
+ * from the rest, so both ranges are read side by side and merged. Quoted strings that contain quotation marks or
+ * control characters are ordered by their escaped form.
  */
 import { internalSerde } from '../serdes.js';
 import type { StateBuffer } from './state-buffer.js';

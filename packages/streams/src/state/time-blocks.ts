@@ -1,14 +1,14 @@
 /**
- * Entries with a time, kept by key and span of time: the base of window, session and join stores.
+ * Timestamped entries grouped by key and time span. Window, session and join stores are built on this.
  *
- * A block holds the entries of one key within one span, so that reading a range of time takes a few single reads,
- * which LevelDB answers at once, and dropping what has expired is the deletion of one range of keys.
+ * A block holds the entries of one key within one span. Reading a time range therefore takes a few point reads, which
+ * LevelDB serves synchronously, and expired entries are dropped by deleting a single key range.
  *
  *   key of a block    span number (8 bytes), key
  *   value of a block  for each entry, by time: time (8), second number (8), length (4), value
  *
- * Behind all blocks, under a key of 8 bytes 0xff and the number of an operator (4 bytes), is the highest time that the
- * operator has seen (8 bytes).
+ * The highest timestamp that an operator has seen (8 bytes) is stored after all blocks, under a key of eight 0xff bytes
+ * followed by the operator's number (4 bytes).
  */
 import { firstNotBefore } from '@barnabas/common';
 import type { Encodable, StateBuffer } from './state-buffer.js';

@@ -1,6 +1,6 @@
 /**
- * Entries that wait for their time, in the order of that time and then of their names: results held back by
- * suppress, and records of outer joins that have found no partner yet. All of it is in memory, and stored as well.
+ * Buffers entries until they are due, ordered by time and then by name. Holds suppressed results and outer-join records
+ * that have no match yet. All entries are kept in memory and also persisted.
  *
  *   key of an entry  time (8 bytes), name
  */

@@ -1,4 +1,7 @@
-/** What becomes of a record that fails: what the application's handler says, and what goes to dead-letter topics (KIP-1034). */
+/**
+ * Handles failed records: applies the decision of the application's handler, and builds the records for dead letter
+ * topics (KIP-1034).
+ */
 import type { Header } from '../record.js';
 import { outsideSerde } from '../serdes.js';
 import type { Serde } from '../serdes.js';

@@ -1,6 +1,6 @@
 /**
- * Names of stores and internal topics that come from an operator's place in the topology: with another operator before it
- * the name changes, and the state or the records that are there are lost (KIP-1111).
+ * Finds store and internal topic names that are generated from an operator's position in the topology. Inserting an
+ * earlier operator changes such a name, and the existing state or records are lost (KIP-1111).
  */
 import { StreamsError } from '../errors.js';
 import type { Topology } from './graph.js';

@@ -1,4 +1,7 @@
-/** Keeps records of one key in order while steps on others of that key are under way. Records without a key have no order. */
+/**
+ * Preserves the order of records with the same key while steps for that key are in progress. Records without a key are
+ * unordered.
+ */
 export class KeyOrder {
   /** Keys with a step under way, and what waits behind it. */
   readonly #queues = new Map<unknown, (() => void)[]>();

@@ -1,8 +1,8 @@
 /**
- * Records that wait for a task, by partition. The next is the one with the lowest timestamp among the heads of the
- * partitions, so that streams which are read at different speeds still meet in the order of their times: the task waits
- * for a partition whose next record is still to be read. Of equal ones, the partition goes first that has waited longest.
- * Kafka goes by the shape of its heap there: a table joined with itself by foreign key shows the difference for a moment.
+ * A task's buffered input records, by partition. The next record is the partition head with the lowest timestamp, so
+ * that streams read at different speeds are still processed in timestamp order. The task waits for a partition whose
+ * next record has not been fetched yet. Ties go to the partition that has waited longest. Kafka breaks ties by the
+ * shape of its heap, and the difference is briefly visible in a foreign-key self-join.
  */
 export class PartitionGroup<R extends { readonly timestamp: number }> {
   readonly #queues = new Map<string, Queue<R>>();

@@ -1,4 +1,4 @@
-/** Callbacks at intervals of stream time or wall-clock time, with Kafka's rule for intervals that were missed: one call for all. */
+/** Periodic callbacks on stream time or wall-clock time. As in Kafka, missed intervals result in a single call. */
 import { StreamsError } from '../errors.js';
 import type { Cancellable, PunctuationType } from './processor.js';
 

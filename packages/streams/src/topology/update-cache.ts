@@ -1,10 +1,10 @@
 /**
- * Updates of a table that wait for the next commit: of those of one key only the newest one leaves, with the old value of the
- * first (statestore.cache.max.bytes). The store itself has each update at once.
+ * Caches table updates until the next commit (statestore.cache.max.bytes). Only the latest update of each key is
+ * emitted, with the old value of the first. The store itself receives every update immediately.
  *
  * Invariants:
- *   UC1  updates leave in the order in which their keys changed last, so that none of a window comes after what closes it
- *   UC2  what all caches of an instance hold together is within its limit after each `put`, but for a single update
+ *   UC1  updates are emitted in the order in which their keys last changed, so none follows the closing of its window
+ *   UC2  after each `put`, an instance's caches together are within its limit, except for a single update
  */
 import { Windowed } from '../record.js';
 import type { Change, StreamRecord } from '../record.js';
