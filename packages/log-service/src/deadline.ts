@@ -1,8 +1,8 @@
-/** How long a handler may try before it must answer. */
+/** Computes how long a handler may keep trying before it must respond. */
 import type { CallContext } from '@barnabas/rpc';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** The rest of the caller's time is for the answer's way back: an error that names the cause beats a bare time-out. */
+/** The rest of the caller's time is left for the response: an error that names the cause beats a bare timeout. */
 const SHARE = 0.8;
 
 export function timeToTry(

@@ -1,6 +1,4 @@
-/**
- * barnabas.v1.LogService over a port that a broker and a gateway each provide.
- */
+/** Implements barnabas.v1.LogService on top of an interface that both brokers and gateways provide. */
 export { timeToTry } from './deadline.js';
 export { endedMessage, FetchStream } from './fetch/fetch-stream.js';
 export { listOffsets } from './fetch/list-offsets.js';

@@ -1,10 +1,10 @@
 /**
- * Produce with a request id: sent again, by whatever node, it writes nothing twice.
+ * Makes Produce idempotent by request id: a retry through any node writes no duplicates.
  *
- * The records of each partition make one batch under a producer id and epoch that follow from the request id
- * (request-producers.ts of protocol), and the partition recognises that batch for REQUEST_MEMORY_MS. So nothing has
- * to be remembered anywhere else, and a new leader knows it too. Records without a key go where the request id says:
- * each attempt finds the same partition.
+ * The records for each partition form one batch, whose producer id and epoch are derived from the request id
+ * (request-producers.ts in the protocol package). The partition recognizes that batch for REQUEST_MEMORY_MS, so no
+ * other state is needed, and deduplication survives a leader change. Records without a key are partitioned by the
+ * request id, so every attempt chooses the same partition.
  */
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';

@@ -1,4 +1,4 @@
-/** What a node counts at its listeners: connections, and logins that were taken or refused. */
+/** Metrics for a node's listeners: connections, and successful and failed authentications. */
 import type { Counter, Metrics, Sample } from '@barnabas/common';
 import type { ConnectionGate, SaslMechanism } from '@barnabas/rpc';
 import type { RefusalLog } from './refusal-log.js';

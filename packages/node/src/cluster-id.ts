@@ -1,4 +1,4 @@
-/** Names for clusters: 16 random bytes in 22 letters, as Kafka makes them. */
+/** Generates cluster ids in Kafka's format: 16 random bytes, encoded as 22 characters. */
 import { randomBytes } from 'node:crypto';
 
 export function generateClusterId(): string {

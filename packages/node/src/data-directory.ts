@@ -1,13 +1,13 @@
 /**
- * A node's directory: whose data is in it, and that only one process uses it.
+ * A node's data directory: records which cluster and node own the data, and restricts it to one process.
  *
- *   <data-dir>/.lock                  the process that has it open
- *   <data-dir>/meta/meta.properties   cluster.id and node.id, as Kafka writes them
+ *   <data-dir>/.lock                  the process that has the directory open
+ *   <data-dir>/meta/meta.properties   cluster.id and node.id, in Kafka's format
  *   <data-dir>/controller             the metadata log
  *   <data-dir>/broker                 partition logs
  *
- * Invariant: once written, a directory's cluster.id and node.id never change; a node with others is
- * refused before it opens anything. A cluster.id may be added where there was none.
+ * Invariant: once written, a directory's cluster.id and node.id never change. A node with different ids is rejected
+ * before it opens anything. A missing cluster.id may be added later.
  */
 import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Room on the disks of a node's directories, read when metrics are. */
+/** Disk space metrics for a node's directories, sampled at each scrape. */
 import { statfsSync } from 'node:fs';
 import type { StatsFs } from 'node:fs';
 import type { Metrics, Sample } from '@barnabas/common';

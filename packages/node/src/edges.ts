@@ -1,4 +1,4 @@
-/** The list of edges: what gateways serve beside the log. Nothing else names one. */
+/** The list of edges: the optional features that gateways serve besides the log. No other file imports an edge. */
 import type { KeyDescription } from '@barnabas/common/config';
 import type { EdgeDefinition } from '@barnabas/edge';
 import { consoleEdge } from '@barnabas/edge-console';

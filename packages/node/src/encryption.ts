@@ -1,9 +1,9 @@
 /**
- * What a node encrypts: its databases, and its segments in a remote store. Reads the keys, and brings databases that are
- * in clear text, or under an older key, up to date while the node runs.
+ * Encryption at rest for a node's databases and its segments in tiered storage. Loads the keys and, while the node
+ * runs, re-encrypts databases that are in plaintext or use an older key.
  *
- * Invariant: the checkpoints of a disk are renewed last. So a node that is started without an older key while some
- * database needs it refuses to start, and names the key.
+ * Invariant: a disk's checkpoints are re-encrypted last. A node that lacks an older key which some database still needs
+ * therefore fails at startup, with an error that names the key.
  */
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { ConfigError } from '@barnabas/common/config';

@@ -1,6 +1,7 @@
 /**
- * Users that a new cluster begins with (KIP-900): `storage format --add-scram` leaves their credentials in the data
- * directory of a controller, and the first one that leads writes them to the metadata log. They hold no password.
+ * The initial users of a new cluster (KIP-900). `storage format --add-scram` stores their credentials in a controller's
+ * data directory, and the first active controller writes them to the metadata log. The credentials contain no
+ * passwords.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,7 +1,8 @@
 /**
- * Which gateways name each other to Kafka's clients (kafka.gateway.set). A client goes to every one that it is told of, with
- * the settings that it has for the first: so they must be protected alike, and be in one network. Where the set has no name,
- * only addresses that are numbered copies of each other are taken to be in one network.
+ * Determines which gateways advertise each other to Kafka clients (kafka.gateway.set). A client connects to every
+ * advertised gateway with the settings that it used for the first, so all of them must have the same security settings
+ * and be on the same network. If the set has no name, gateways are assumed to share a network only if their addresses
+ * differ just in their numbering.
  */
 import { isIP } from 'node:net';
 import { isLoopback } from '@barnabas/common/config';

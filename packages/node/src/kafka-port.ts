@@ -1,13 +1,14 @@
 /**
- * The port for clients of Apache Kafka of a node with a gateway, a broker, or both (kafka.listener).
+ * The Kafka listener (kafka.listener) of a node that runs a gateway, a broker, or both.
  *
- * A gateway's services answer them, since they serve all of the cluster. A broker without a gateway beside it gets one that
- * opens no other port. What the broker of the process has itself it is asked for directly, and it registers the port, so that
- * clients find it. A gateway without a broker joins its set, whose gateways clients take for brokers.
+ * Requests are handled by a gateway's services, which cover the whole cluster. A broker without a co-located gateway
+ * gets an internal one that opens no other port. Requests for the local broker's own data go directly to that broker,
+ * which also registers the port so that clients can discover it. A gateway without a broker joins its gateway set,
+ * whose members appear to clients as brokers.
  *
- *   listen    before the broker registers   clients that connect wait
- *   serve     once the roles serve
- *   drain     other gateways take its clients
+ *   listen    before the broker registers    incoming connections wait
+ *   serve     once the roles are serving
+ *   drain     clients move to other gateways
  */
 import { hostname } from 'node:os';
 import { gatewayConfig } from '@barnabas/gateway';

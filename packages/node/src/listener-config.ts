@@ -1,8 +1,8 @@
 /**
- * Keys of a node as a whole: its listeners' protocols and certificates, who is known by what, how connections live, and
- * HTTP for roles that have no gateway beside them. Names and meanings are Kafka's where Kafka has them.
+ * Node-wide configuration keys: listener protocols and certificates, authentication, connection lifetimes, and HTTP for
+ * roles without a co-located gateway. Keys that also exist in Kafka have Kafka's names and semantics.
  *
- * A key of `listenerConfig` may be given for one listener alone, as `listener.name.NAME.KEY`; that wins.
+ * A key of `listenerConfig` can be overridden for a single listener as `listener.name.NAME.KEY`.
  */
 import {
   boolean,

@@ -1,6 +1,7 @@
 /**
- * The level that a node logs at: what its cluster was told while it runs, else what its configuration says, else what it
- * was started with. A node without a broker follows what is set for all of them.
+ * A node's effective log level. In order of precedence: the cluster's dynamic configuration, the node's static
+ * configuration, and the level that it was started with. A node without a broker uses the dynamic setting for all
+ * brokers.
  */
 import { dynamicLogLevel } from '@barnabas/broker';
 import type { LogLevel } from '@barnabas/common/node';

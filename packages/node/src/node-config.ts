@@ -1,9 +1,9 @@
 /**
- * A node's configuration: what its roles need, from flags, environment, file and defaults.
+ * Builds the configuration of a node's roles from flags, the environment, a file and defaults.
  *
- * Keys of all roles are known to every node, so that one file can serve a whole cluster; each role
- * takes its own. What a node decides for itself (its data directory, addresses of this machine, its
- * own controller as the quorum) lies under every other source.
+ * Every node accepts the keys of all roles, so that one file can configure a whole cluster. Each role reads its own
+ * keys. The defaults that a node derives itself (its data directory, local addresses, its own controller as the quorum)
+ * have the lowest precedence.
  */
 import os from 'node:os';
 import path from 'node:path';

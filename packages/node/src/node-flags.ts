@@ -1,4 +1,4 @@
-/** What the flags, the environment and the file of a node say of its configuration, the weakest first. */
+/** Turns a node's configuration file, environment and flags into configuration layers, lowest precedence first. */
 import { formatAddress, fromAssignments, fromEnvironment } from '@barnabas/common/config';
 import type { ConfigLayer } from '@barnabas/common/config';
 import { loadYaml } from '@barnabas/common/node';

@@ -1,9 +1,9 @@
 /**
- * How a node's listeners and its calls to other nodes are protected, from its configuration. Owns the certificates of a
- * node: each listener's are read once, and followed until `close`.
+ * Configures security for a node's listeners and for its calls to other nodes. Owns the node's certificates: those of
+ * each listener are loaded once, and watched for changes until `close`.
  *
- * Invariant: a listener whose name or protocol says SSL or SASL never serves plaintext without credentials; a node that
- * lacks what it takes does not start.
+ * Invariant: a listener whose name or protocol specifies SSL or SASL never serves unauthenticated plaintext. A node
+ * that lacks the required settings does not start.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { AccessControl, ConnectionQuotas, QuotaControl } from '@barnabas/broker';

@@ -1,10 +1,9 @@
 /**
- * Says that one process works on a directory: a file with its id, gone when it ends in good order.
+ * Locks a directory for one process, with a file that holds its pid and is removed on a clean shutdown.
  *
- * A process that was killed leaves its file behind; the next process sees that no such process
- * runs, and takes over. Process ids are used again, so the file also has the process's start time.
- * This is for a clear message: what protects the data is LevelDB's own lock on each database, which
- * the kernel releases with the process.
+ * A killed process leaves the file behind. The next process sees that the owner is no longer running, and takes over.
+ * Because pids are reused, the file also records the owner's start time. The lock exists to give a clear error message:
+ * the data is protected by LevelDB's own lock on each database, which the kernel releases when the process exits.
  */
 import { linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Says in the node's log which clients are refused at a listener: each once a minute, so that a client which tries again
- * and again fills no disk. Counts are metrics.
+ * Logs the clients that a listener rejects, each at most once a minute, so that a client which keeps retrying cannot
+ * fill the disk. The counts are available as metrics.
  */
 import type { Clock, Logger } from '@barnabas/common';
 

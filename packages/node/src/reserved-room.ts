@@ -1,6 +1,7 @@
 /**
- * A file in each data directory that only takes up room. If the disk is full at a start it goes: databases write when
- * they are opened, and before they free anything. What brokers hold back is no help against other programs.
+ * Reserves disk space with a ballast file in each data directory. The file is deleted if the disk is full at startup,
+ * because databases write when they are opened and before they can free any space. The brokers' own free-space margin
+ * does not help when other programs fill the disk.
  */
 import { rmSync, statfsSync } from 'node:fs';
 import { access, writeFile } from 'node:fs/promises';

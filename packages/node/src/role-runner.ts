@@ -1,16 +1,16 @@
 /**
- * Runs roles in one process: binds them, starts them in order, watches them, stops them in reverse.
+ * Runs roles in one process: binds their servers, starts them in order, monitors them, and stops them in reverse order.
  *
- * Every server is bound before any role starts, with health NOT_SERVING, so that a probe finds a
- * node from its first moment and a role that calls another of this process finds it there.
+ * Every server is bound, with health status NOT_SERVING, before any role starts. Probes can therefore reach the node
+ * from the outset, and co-located roles can reach each other.
  *
  * Invariants:
- *   RR1  a role is reported as serving only between the end of its start and the beginning of its stop; the health of
- *        its node, which bears no service's name, follows when the role is ready
- *   RR2  whatever goes wrong on the way up, everything begun is stopped before the error is passed on
- *   RR3  the first fault of any role is the node's fault
+ *   RR1  a role is reported as serving only after it has started and before it begins to stop; the node's overall
+ *        health status (the one without a service name) follows once the role is ready
+ *   RR2  if startup fails, everything already started is stopped before the error is propagated
+ *   RR3  the first fault of any role becomes the node's fault
  *
- * A node that drains is not ready, and serves all the same, until it is told to stop.
+ * A draining node reports that it is not ready, but keeps serving until it is stopped.
  */
 import { deferred, present } from '@barnabas/common';
 import type { Clock, Deferred, Logger } from '@barnabas/common';

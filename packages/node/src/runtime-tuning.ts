@@ -1,6 +1,6 @@
 /**
- * What the program asks of Node beyond its defaults, which are made for other work than moving bytes.
- * Measured in docs/performance.md.
+ * Overrides of Node.js defaults that are unsuitable for high-throughput I/O. The measurements are in
+ * docs/performance.md.
  */
 
 /**

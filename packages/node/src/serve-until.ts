@@ -1,4 +1,4 @@
-/** How a process that runs a node ends: in good order when it is told to stop, with a failure after a fault. */
+/** Ends a node's process: gracefully on a stop request, or with a failure status after a fault. */
 import type { Logger, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/node';
 import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';

@@ -1,9 +1,9 @@
 /**
- * The composition root: makes a running node of roles, a configuration and a data directory. Used by
- * `barnabas start` and by tests that run whole clusters in one process.
+ * The composition root: builds a running node from roles, a configuration and a data directory. Used by `barnabas
+ * start` and by tests that run whole clusters in one process.
  *
- * Owns what the roles of a process share: the environment, the data directory and its lock, the
- * network between co-located roles. Starts nothing that a failed start or stop() would leave behind.
+ * Owns the resources that a process's roles share: the environment, the data directory and its lock, and the network
+ * between co-located roles. Nothing is left running after a failed start or after stop().
  */
 import { brokerConfig, createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';

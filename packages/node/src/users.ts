@@ -1,4 +1,4 @@
-/** The users of the metadata log, as the roles of this node follow it, for the mechanisms that check them. */
+/** Gives SASL mechanisms access to the users in the metadata log that this node's roles follow. */
 import { delegationTokenOf } from '@barnabas/broker';
 import type { DelegationToken } from '@barnabas/broker';
 import type { Clock } from '@barnabas/common';

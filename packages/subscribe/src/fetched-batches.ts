@@ -1,9 +1,9 @@
 /**
- * What a leader sent of one partition, cut into messages for the client: each is encoded once, from the
- * batches to the bytes that go out.
+ * Splits the batches that a leader sent for one partition into messages for the client. Each message is encoded once,
+ * directly from the batches to wire format.
  *
- * Invariant: the bytes are those of a SubscribeResponse with `records`; the fields that are known only
- * when the records are encoded stand behind them.
+ * Invariant: the bytes are a valid SubscribeResponse with `records`. Fields that are known only after the records have
+ * been encoded are placed after them.
  */
 import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
 import type { FetchedData } from '@barnabas/client/internals';

@@ -1,7 +1,7 @@
 /**
- * The node's side of GroupService.Subscribe, TransactionService.Transact and ShareService, for brokers and gateways:
- * SubscribeService and TransactService hold a node's streams, RoutedShares passes calls on to coordinators,
- * ServedGroupService is what handlers of groups are registered for.
+ * The server side of GroupService.Subscribe, TransactionService.Transact and ShareService, for brokers and gateways.
+ * SubscribeService and TransactService hold a node's streams, RoutedShares forwards calls to coordinators, and
+ * ServedGroupService is the service definition under which group handlers are registered.
  */
 export { SubscribeMetrics } from './metrics.js';
 export { RoutedShares } from './share/routed-shares.js';

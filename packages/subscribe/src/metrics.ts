@@ -1,4 +1,4 @@
-/** What Subscribe counts: once a message, never once a record. Labels are topics that exist. */
+/** Metrics for Subscribe, updated per message rather than per record. Only existing topics are used as labels. */
 import type { Counter, Metrics } from '@barnabas/common';
 
 export class SubscribeMetrics {

@@ -1,7 +1,7 @@
 /**
- * Finds where logs begin and end, for partitions without a committed offset and for seeks. Asks all
- * leaders at once, and again for as long as the caller waits for the answer. Each leader's answer is passed on as it
- * comes: a leader that is down holds up its own partitions and no others.
+ * Looks up log start and end offsets, for seeks and for partitions without a committed offset. Queries all leaders
+ * concurrently, and retries for as long as the caller wants the result. Each leader's response is delivered as it
+ * arrives, so an unavailable leader delays only its own partitions.
  */
 import { callLeaders } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';

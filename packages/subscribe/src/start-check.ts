@@ -1,9 +1,8 @@
 /**
- * What is checked of a client before anything is done for it, and what it asks for where it says
- * nothing.
+ * Validates a client's subscription before it takes effect, and fills in defaults.
  *
- * INVALID_GROUP_ID, INVALID_TOPIC_EXCEPTION, INVALID_REQUEST. Whether a pattern compiles, an assignor is
- * there and the topics may be read is the coordinator's to say.
+ * Throws INVALID_GROUP_ID, INVALID_TOPIC_EXCEPTION or INVALID_REQUEST. The coordinator checks the rest: that the
+ * pattern compiles, that the assignor exists, and that the client may read the topics.
  */
 import { topicNameProblem } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';

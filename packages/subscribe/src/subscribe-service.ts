@@ -1,4 +1,4 @@
-/** The Subscribe streams of one node: takes them in, counts them, and ends them when the node stops. */
+/** Accepts and counts a node's Subscribe streams, and ends them when the node shuts down. */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { BidiHandler } from '@barnabas/rpc';

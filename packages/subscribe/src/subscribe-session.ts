@@ -1,21 +1,21 @@
 /**
- * One Subscribe stream: brings a client, a membership and a fetch session together, and does what the
- * subscription between them decides.
+ * Drives one Subscribe stream: connects a client, a group membership and a fetch session, and executes the effects of
+ * the subscription's state machine.
  *
- * Owns: when the stream, the membership and the fetches begin and end. Does not own: what is pushed,
- * committed and let go (core/), heartbeats (Membership), who leads what (FetchSession).
+ * Owns the lifetime of the stream, the membership and the fetches. Does not own the decisions to push, commit and
+ * release (core/), heartbeats (Membership), or leader tracking (FetchSession).
  *
- * Back pressure: while the transport is full nothing is pushed. The client is still read: it may work on what
- * it has for long, and acknowledges meanwhile; only one that asks for ever more answers, and reads none, waits. What
- * is fetched and not pushed is bounded by the session's window, whatever the credit; the leaders get credit
- * again only for what has been pushed.
+ * Backpressure: nothing is pushed while the transport is full. The client's requests are still read, because it may
+ * process what it has for a long time and acknowledge meanwhile. Reading pauses only for a client that keeps requesting
+ * responses without reading them. Data fetched but not pushed is bounded by the session's window regardless of the
+ * credit, and credit is returned to the leaders only for pushed data.
  *
  * Invariants:
- *   SSE1  a stream that breaks, and a node that stops, say nothing to the coordinator: the session runs
- *   SSE2  after the stream is over nothing of it goes on
- *   SSE3  the member is kept alive by its client alone: a heartbeat goes when the client's machine has just been
- *         heard of. A client behind a network that swallows everything has its session from then, and not from when
- *         the connection is given up, which may be half a minute later
+ *   SSE1  a broken stream or a node shutdown is not reported to the coordinator: the member's session continues
+ *   SSE2  no activity of a stream continues after it has ended
+ *   SSE3  only the client keeps its member alive: a heartbeat is sent only right after the client's host has been heard
+ *         from. If the network silently drops all packets, the session timeout therefore runs from the last contact,
+ *         not from when the connection is declared dead, which may be half a minute later
  */
 import { FetchSession, Membership } from '@barnabas/client/internals';
 import type { FetchedOffset } from '@barnabas/client';

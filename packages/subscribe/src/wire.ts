@@ -1,7 +1,7 @@
 /**
- * GroupService as nodes serve it: the same on the wire, but an answer of Subscribe may be bytes already.
- * Records are encoded straight from batches (ConsumedRecordsEncoder); only a caller in the same process,
- * to whom messages go as they are, is given them decoded.
+ * The server-side definition of GroupService. The wire format is unchanged, but a Subscribe response may be
+ * pre-encoded. Records are encoded directly from batches (ConsumedRecordsEncoder). Only an in-process caller, whose
+ * messages are not serialized, receives them decoded.
  */
 import { sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
 import type { MessageType } from '@barnabas/rpc';

@@ -1,6 +1,6 @@
 /**
- * The positions that a Consume call has yet to report, so that its client can resume without a gap: where each partition
- * starts, and where it stands after offsets that hold no records.
+ * Tracks the positions that a Consume call has yet to report, so that its client can resume without a gap: the start
+ * position of each partition, and the position after offsets that hold no records.
  */
 import type { v1 } from '@barnabas/protocol';
 

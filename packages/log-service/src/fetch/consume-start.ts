@@ -1,4 +1,4 @@
-/** What is checked of a Consume call, and where it begins and ends in each partition. */
+/** Validates a Consume request and resolves its start and end offsets in each partition. */
 import { BarnabasError, errorFromProto, noSuchPartition } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { LogReads, ReadTopic } from './port.js';

@@ -1,18 +1,19 @@
 /**
- * LogService/Consume: the records of a topic, decoded, as fast as the client reads and no faster: more is fetched only
- * for what the client's transport has taken.
+ * LogService/Consume: streams a topic's decoded records at the pace of the client. More data is fetched only as the
+ * client's transport accepts it.
  *
- * A partition that cannot be read now (no leader, a broken log) holds up no other: the client is told which it is and
- * why, and its records follow once it can be read. With stop_at_end such a partition is waited for, and then the call
- * fails: an end in good order means that everything has been read.
+ * An unavailable partition (no leader, or a corrupt log) does not block the others. The client is notified of the
+ * partition and the reason, and the records follow once it is readable. With stop_at_end the call waits for such a
+ * partition and eventually fails, so a successful end means that everything has been read.
  *
- * The call fails with what checkConsume finds, and with what ends a partition for good: OFFSET_OUT_OF_RANGE,
- * UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID, CORRUPT_MESSAGE (a batch fails its CRC on the way),
- * NOT_LEADER_OR_FOLLOWER at a broker. Where no partition can be read, and waiting here is no use, it fails with why.
+ * The call fails with the errors of checkConsume, and with any permanent partition error: OFFSET_OUT_OF_RANGE,
+ * UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID, CORRUPT_MESSAGE (a batch fails its CRC check in transit), and
+ * NOT_LEADER_OR_FOLLOWER on a broker. If no partition is readable and waiting on this node cannot help, it fails with
+ * the cause.
  *
  * Invariants:
- *   CST1  what is fetched and not sent is bounded by the node's limits.consumeBytes, and one message more a leader
- *   CST2  records of one partition go out in offset order, each once, none before its start, none at or above its end
+ *   CST1  data fetched but not sent is bounded by the node's limits.consumeBytes, plus one message per leader
+ *   CST2  a partition's records are sent once each, in offset order, none before its start or at or above its end
  *   CST3  a position is reported after the records before it, and no later than the records after it
  */
 import { InvariantError, TurnBuffer, growingPauseMs, present } from '@barnabas/common';

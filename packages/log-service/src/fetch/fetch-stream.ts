@@ -1,11 +1,11 @@
 /**
- * LogService/Fetch: subscriptions under the ids that the client chose, and its credit, over one stream.
+ * LogService/Fetch: multiplexes subscriptions with client-chosen ids, and the client's credit, over one stream.
  *
- * Errors of a subscription come in its `ended` message: INVALID_REQUEST and OFFSET_OUT_OF_RANGE from here, the others
- * from the node's reads. The stream as a whole fails with INVALID_REQUEST (an id used twice, too many subscriptions,
- * an empty message) and BROKER_NOT_AVAILABLE (the node stops).
+ * A subscription's errors are reported in its `ended` message. INVALID_REQUEST and OFFSET_OUT_OF_RANGE originate here,
+ * and the others in the node's read path. The whole stream fails with INVALID_REQUEST (a duplicate id, too many
+ * subscriptions, an empty message) or BROKER_NOT_AVAILABLE (the node is shutting down).
  *
- * A client that does not read is not read from either: nothing it sends can make this side hold more.
+ * The server stops reading from a client that does not read, so such a client cannot make it buffer more.
  * Protocol: docs/protocols/fetch.md.
  */
 import { TurnBuffer } from '@barnabas/common';

@@ -1,7 +1,9 @@
 /**
- * LogService/ListOffsets: offsets by time, at the ends of partitions, or of the first record at or after one.
+ * LogService/ListOffsets: looks up an offset by timestamp, the start or end of a partition, or the first record at or
+ * after a given offset.
  *
- * The call fails with INVALID_REQUEST for too many entries. Each entry has an error of its own, from the node.
+ * The call fails with INVALID_REQUEST if it has too many entries. Other errors come from the node and are reported per
+ * entry.
  */
 import { present } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** The reading calls of LogService, and the readers that are open, so that a stop can end them in good order. */
+/** The read RPCs of LogService. Tracks the open readers so that a shutdown can end them gracefully. */
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';
 import { ConsumeStream } from './consume-stream.js';

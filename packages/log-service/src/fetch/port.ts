@@ -1,6 +1,6 @@
 /**
- * What a node gives the reading side of LogService: partitions pushed from an offset on, within a client's credit, and
- * offsets looked up. A broker reads its replicas, a gateway its router.
+ * The interface that a node implements for the read path of LogService: pushing a partition from an offset within the
+ * client's credit, and looking up offsets. A broker reads from its replicas, and a gateway through its router.
  */
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
 import type { BarnabasError, v1 } from '@barnabas/protocol';

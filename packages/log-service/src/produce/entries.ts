@@ -1,8 +1,8 @@
 /**
- * What a produce request brings: its entries, their payload, weight and condition
- * (docs/protocols/conditional-append.md), and the records of thin clients on their way into batches.
+ * Helpers for the entries of a produce request: their payload, memory weight and condition
+ * (docs/protocols/conditional-append.md), and the conversion of thin clients' records for batching.
  *
- * The request as a whole is checked before anything of it is written, and refused with INVALID_REQUIRED_ACKS,
+ * The whole request is validated before any of it is written. It is rejected with INVALID_REQUIRED_ACKS,
  * INVALID_REQUEST (no entries, too many entries or records, a negative timeout) or RECORD_LIST_TOO_LARGE.
  */
 import { BarnabasError, toStoredHeader, v1 } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** The writing side: Produce and ProduceStream over a port. */
+/** The write path: Produce and ProduceStream, on top of the interface in write-port.ts. */
 export { placeOf, toBatchRecord } from './entries.js';
 export type { ProduceMetrics } from './produce-call.js';
 export { ProduceHandler } from './produce-handler.js';

@@ -1,6 +1,6 @@
 /**
- * One produce request on its way: gathers the answers to its entries, and keeps the memory of each on its
- * caller's account until it is written or refused.
+ * One in-flight produce request. Collects the results of its entries, and charges each entry's memory to the caller
+ * until the entry is written or rejected.
  */
 import type { Clock, Span, Timer } from '@barnabas/common';
 import { errorToProto } from '@barnabas/protocol';

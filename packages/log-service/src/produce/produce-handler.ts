@@ -1,11 +1,12 @@
 /**
- * Takes produce requests in, for Produce, ProduceStream and any other protocol: checks them, bounds their
- * memory by caller, hands each entry to the port, and puts the answers together.
+ * Handles produce requests for Produce, ProduceStream and any other protocol: validates them, bounds their memory per
+ * caller, passes each entry to the write port, and assembles the response.
  *
- * The whole request is refused with what entries.ts says, with THROTTLING_QUOTA_EXCEEDED while too many
- * bytes of its caller wait, and with BROKER_NOT_AVAILABLE once the node stops. An entry alone is refused with
- * INVALID_REQUEST (no payload, an empty one, records with a transactional id, a condition of nothing),
- * INVALID_TOPIC_EXCEPTION (an internal topic: only brokers write to those) and what the port says; the others go on.
+ * A whole request is rejected with the errors listed in entries.ts, with THROTTLING_QUOTA_EXCEEDED while its caller has
+ * too many bytes queued, and with BROKER_NOT_AVAILABLE once the node is shutting down. A single entry is rejected with
+ * INVALID_REQUEST (a missing or empty payload, unbatched records with a transactional id, an empty condition),
+ * INVALID_TOPIC_EXCEPTION (an internal topic, to which only brokers write) or an error from the write port. The other
+ * entries are not affected.
  * Protocol: docs/protocols/produce.md.
  */
 import { deferred, InvariantError, TRACEPARENT } from '@barnabas/common';

@@ -1,14 +1,14 @@
 /**
- * LogService/ProduceStream: many requests on their way at once, each answered under its correlation
- * id, in the order in which they are done; a slow one in several parts, if its client takes them.
+ * LogService/ProduceStream: pipelines produce requests. Responses carry the request's correlation id and are sent in
+ * order of completion. A slow request gets several partial responses if the client accepts them.
  *
- * A request that is refused as a whole is answered with its error, and the stream goes on. Entries of
- * one partition are appended in the order of their requests, because messages of a stream arrive in
- * order (RPC1) and each is handed on in the turn in which it arrives.
+ * A rejected request gets an error response, and the stream continues. Entries for one partition are appended in
+ * request order, because a stream's messages arrive in order (RPC1) and each is dispatched in the event loop turn in
+ * which it arrives.
  *
- * Bounds: the stream is not read from while too many bytes of it, or of its caller, wait to be written
- * (write-budget.ts), nor while its client does not read answers. A client that goes away in the middle
- * loses its answers; what it sent whole is appended.
+ * Backpressure: the server stops reading while the stream or its caller has too many bytes waiting to be written
+ * (write-budget.ts), and while the client is not reading responses. A client that disconnects loses its responses, but
+ * the requests that it sent completely are appended.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';

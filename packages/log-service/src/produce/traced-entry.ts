@@ -1,4 +1,4 @@
-/** The span of one produce entry at this node, and the context that its records take along. */
+/** Creates this node's span for a produce entry, and propagates the trace context in the entry's records. */
 import { TRACEPARENT } from '@barnabas/common';
 import type { Span, Tracer } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';

@@ -1,16 +1,17 @@
 /**
- * Bounds the bytes of produce requests that a node has taken in and is not done with, by caller: a caller may
- * have twice as much as is left free. So one that writes where nothing can be written gets two thirds of the whole,
- * a second one two thirds of the rest, and something always remains for the others.
+ * Bounds the bytes of in-flight produce requests per caller. A caller may hold twice as much as remains free. A caller
+ * whose writes are stalled therefore gets at most two thirds of the budget, a second one two thirds of the rest, and
+ * some capacity always remains for the others.
  *
- * Streams of a caller beyond its share are not read from until half of it is free again; a stream has a limit
- * of its own too. A unary call cannot be paused: it waits in its caller's line, in order, and is refused with
- * THROTTLING_QUOTA_EXCEEDED where that line is full. Lines have as many bytes as the budget, shared in the same way.
+ * When a caller exceeds its share, its streams are paused until half of the share is free again. Each stream also has
+ * its own limit. A unary call cannot be paused, so it waits in its caller's FIFO queue, and is rejected with
+ * THROTTLING_QUOTA_EXCEEDED if that queue is full. The queues together hold as many bytes as the budget, shared in the
+ * same way.
  *
  * Invariants:
- *   B1  used is the sum of what was taken and not yet given back, over all callers
- *   B2  a caller that has nothing is let in while there is room for what it brings
- *   B3  when everything has been given back no stream is paused and no call waits
+ *   B1  used is the sum of the bytes acquired and not yet released, over all callers
+ *   B2  a caller that holds nothing is admitted as long as its request fits
+ *   B3  once all bytes have been released, no stream is paused and no call is waiting
  */
 import { assert, deferred } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';

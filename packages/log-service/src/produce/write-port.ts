@@ -1,6 +1,6 @@
 /**
- * What the produce handler writes through. A broker gives it its replicas, a gateway its way to the leaders; the
- * gRPC handlers of this package use it, and so may any other protocol.
+ * The interface through which the produce handler writes. A broker implements it with its replicas, and a gateway by
+ * routing to the leaders. This package's gRPC handlers use it, and other protocols can too.
  */
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';

@@ -1,4 +1,4 @@
-/** A broker that shares its machine with others, from its side: it does what the node that started it orders (messages.ts). */
+/** The child-process side of a broker that shares its machine: executes the parent node's commands (messages.ts). */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { deferred } from '@barnabas/common';

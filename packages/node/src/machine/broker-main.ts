@@ -1,6 +1,6 @@
 /**
- * The program of a broker that shares its machine with others: broker-process.ts starts it. CommonJS, and with the rest
- * loaded later, for the reasons that bin.ts gives.
+ * The entry point of a broker that shares its machine with others, spawned by broker-process.ts. It is CommonJS and
+ * loads the remaining code lazily, for the reasons given in bin.ts.
  */
 import { setFlagsFromString } from 'node:v8';
 import { HEAP_GROWTH_FLAG } from '../runtime-tuning.js';

@@ -1,8 +1,8 @@
 /**
- * One of several brokers of a machine, in a process of its own: starts the program broker-main.ts and talks with it.
+ * Spawns one of a machine's brokers as a child process (broker-main.ts) and communicates with it.
  *
- * The process leads a group of its own, so that Ctrl-C reaches it through this one only. When this one ends, however that
- * is, their channel closes, and the broker stops.
+ * The child has its own process group, so Ctrl-C reaches it only through the parent. When the parent exits for any
+ * reason, the IPC channel closes and the broker shuts down.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

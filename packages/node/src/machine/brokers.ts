@@ -1,9 +1,9 @@
 /**
- * The broker role of a node with several brokers (barnabas.brokers.per.machine): each is a process of its own, so that it
- * has a core, a heap and a port.
+ * The broker role of a node with several brokers (barnabas.brokers.per.machine). Each broker runs in its own process,
+ * so that it has its own core, heap and port.
  *
- * A broker that ends is started again, after pauses that grow. One that hangs is ended, since probes ask the node alone. The
- * role fails, and the node with it, when a broker cannot be started and no other serves.
+ * A broker that exits is restarted with increasing backoff. A broker that hangs is killed, because probes check only
+ * the parent node. The role fails, and the node with it, when a broker cannot start and no other broker is serving.
  */
 import { Backoff, deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';

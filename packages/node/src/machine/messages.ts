@@ -1,4 +1,4 @@
-/** What a node and the processes of its brokers tell each other, over Node's channel between parent and child. */
+/** The messages that a node and its broker processes exchange over Node's IPC channel. */
 import type { Address, ConfigLayer, ConfigSource } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
 

@@ -1,4 +1,4 @@
-/** One page of metrics from those of several processes, in Prometheus' text format. Pure. */
+/** Merges the metrics of several processes into one page in the Prometheus text format. Pure. */
 
 /** Each metric stands in one place with all its samples, as the format asks. Pages tell their samples apart by labels. */
 export function mergePages(pages: readonly string[]): string {

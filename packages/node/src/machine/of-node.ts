@@ -1,4 +1,4 @@
-/** Which brokers a node starts as processes of their own, and with what: from its configuration. */
+/** Derives from a node's configuration which brokers it runs as child processes, and their settings. */
 import { readdirSync } from 'node:fs';
 import { brokerConfig, logDirectories } from '@barnabas/broker';
 import type { Assignments, ConfigLayer } from '@barnabas/common/config';

@@ -1,13 +1,13 @@
 /**
- * The brokers of one machine (barnabas.brokers.per.machine), from the configuration of its first one. Pure.
+ * Plans the brokers of one machine (barnabas.brokers.per.machine) from the first broker's configuration. Pure.
  *
- * Broker K, from 1 on, differs from the first one in this:
- *   node.id               + 1000 × (K − 1): nodes of other machines keep to ids below 1000
+ * Broker K, counting from 1, differs from the first broker in these keys:
+ *   node.id               + 1000 × (K − 1): nodes on other machines must use ids below 1000
  *   listeners             the next free ports: 7700 is followed by 7701, and 7700,7701 by 7702,7703
- *   kafka.listener        the same
- *   …advertised.listener… ports that are as much higher as those of the listeners of the same names
- *   log.dir, log.dirs     the folder broker-K in each
- * So a machine keeps the ids, ports and logs that it has when it gets more brokers.
+ *   kafka.listener        likewise
+ *   …advertised.listener… ports shifted by the same amount as the listeners of the same name
+ *   log.dir, log.dirs     the subdirectory broker-K of each
+ * Existing brokers therefore keep their ids, ports and logs when more are added to the machine.
  */
 import path from 'node:path';
 import { brokerConfig, logDirectories } from '@barnabas/broker';

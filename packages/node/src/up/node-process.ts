@@ -1,10 +1,9 @@
 /**
  * One node of `barnabas up`: a child process running `barnabas start --role …`.
  *
- * The child's standard input is a pipe that this process never writes to. It closes with this
- * process, however that ends, and the child stops when it does: no node outlives its cluster.
- * The child leads a process group of its own, so that Ctrl-C reaches it through this process only,
- * in the right order.
+ * The child's standard input is a pipe that the parent never writes to. The pipe closes when the parent exits for any
+ * reason, and the child then shuts down, so no node outlives its cluster. The child has its own process group, so
+ * Ctrl-C reaches it only through the parent, which stops nodes in the right order.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

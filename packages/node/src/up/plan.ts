@@ -1,9 +1,9 @@
 /**
- * Which nodes `barnabas up` runs, where they listen and where they keep their data. Pure.
+ * Plans the nodes of `barnabas up`, with their ports and data directories. Pure.
  *
- * From a base port P: gateway i at P+i-1 with HTTP at P+80+i-1, broker i at P+100+i-1, controller i
- * at P+200+i-1, and HTTP of the first 20 brokers and controllers 80 above them: with P = 7600 the first of each has the
- * port it also has alone.
+ * With base port P, gateway i listens on P+i-1 (HTTP on P+80+i-1), broker i on P+100+i-1, and controller i on
+ * P+200+i-1. The first 20 brokers and controllers serve HTTP on their port plus 80. With P = 7600, the first node of
+ * each role gets that role's default port.
  */
 import path from 'node:path';
 import { UsageError } from '@barnabas/common/exit';

@@ -1,9 +1,8 @@
 /**
- * Runs the nodes of a cluster and reports on them: a JSON line for each as it is up, one for the
- * whole cluster when it is ready, one for a node that ended by itself.
+ * Runs the nodes of a cluster and reports their status as JSON lines: one when a node is up, one when the whole cluster
+ * is ready, and one when a node exits unexpectedly.
  *
- * Stops in the order in which nodes need each other: gateways, then brokers, which hand their
- * leaderships over, then controllers.
+ * Stops nodes in dependency order: gateways, then brokers (which hand over their leaderships), then controllers.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError } from '@barnabas/common/exit';

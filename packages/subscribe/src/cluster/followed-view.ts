@@ -1,11 +1,11 @@
 /**
- * The cluster as routing sees it, from the metadata log that this node follows: always as new as
- * the log, never asked for. Gateways route by it, and brokers where they read for clients. Brokers
- * are reached at their INTERNAL listener where they have one.
+ * The cluster view used for routing, derived from the metadata log that this node follows. It is always as current as
+ * that log, and never sends metadata requests. Gateways route by it, as do brokers when they read on behalf of clients.
+ * Brokers are contacted on their INTERNAL listener if they have one.
  *
  * Invariants:
- *   FV1  a listener of onChange sees a view that is at least as new as the change
- *   FV2  a topic's metadata is the same object until the topic changes, or a node names a later leader
+ *   FV1  an onChange listener sees a view that is at least as new as the change
+ *   FV2  a topic's metadata is the same object until the topic changes or a node reports a newer leader
  */
 import { withLeader, withoutLearned } from '@barnabas/client/internals';
 import type { BrokerNode, ClusterView, EnsureTopicOptions, NodePool, TopicMetadata } from '@barnabas/client/internals';

@@ -1,6 +1,6 @@
 /**
- * How a node that follows the metadata log reaches leaders and coordinators: the view that it follows, and
- * a router on top of it. Makes no connection before the first call.
+ * Routing to leaders and coordinators for a node that follows the metadata log: the cluster view, and a router on top
+ * of it. Opens no connection before the first call.
  */
 import { CONNECTION_OPTIONS } from '@barnabas/client';
 import { ClusterRouter, NodePool } from '@barnabas/client/internals';

@@ -1,4 +1,4 @@
-/** Partitions that no node can read now. */
+/** Detects partitions that are currently unavailable on every node. */
 import type { ClusterView } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 

@@ -1,9 +1,8 @@
 /**
- * Memory for what was fetched for clients and not sent, divided among their streams. The first streams get a whole
- * buffer each. Once much of the memory is given out new streams get less, so that many clients that do not read
- * leave enough for the others.
+ * Divides the memory for fetched but unsent data among client streams. The first streams get a full-size buffer each.
+ * Once much of the memory is allocated, new streams get less, so that many stalled clients cannot starve the others.
  *
- * Invariant: all buffers together are at most `totalBytes`, and LEAST_BYTES for each stream beyond them.
+ * Invariant: all buffers together use at most `totalBytes`, plus LEAST_BYTES for each stream beyond that limit.
  */
 export interface ReadBufferLimits {
   /** The largest buffer of a stream. */

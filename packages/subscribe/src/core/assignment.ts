@@ -1,14 +1,14 @@
 /**
- * What the client owns: partitions come, are asked back, and go.
+ * Manages the client's assignment: partitions are assigned, revoked and released.
  *
- * A revoked partition goes when the client says that it is done with it, when everything that was pushed
- * of it is acknowledged (unless only the client commits: then it has something to say yet), or when its
- * time is over; before it goes, what was acknowledged is committed.
+ * A revoked partition is released when the client confirms the revocation, when all its pushed records are acknowledged
+ * (except with manual commits, where the client may still want to commit), or when the revocation times out.
+ * Acknowledged offsets are committed before the release.
  *
  * Invariants:
- *   AS1  nothing is pushed of a partition from `revoked` on, until it is assigned again
- *   AS2  a partition is released after what was acknowledged of it was committed, or could not be
- *   AS3  the client hears `revoked` or `lost` of what it was told, and of nothing else
+ *   AS1  after `revoked`, no records of the partition are pushed until it is assigned again
+ *   AS2  a partition is released only after the commit of its acknowledged offsets has succeeded or failed
+ *   AS3  the client receives `revoked` or `lost` for exactly those partitions of whose assignment it was notified
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Commits } from './commits.js';

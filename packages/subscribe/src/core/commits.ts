@@ -1,12 +1,12 @@
 /**
- * What the client's member commits, and when: acknowledged positions from time to time, what the client asks for at
- * once, what a partition leaves behind when it goes, and, with delivery at most once, the position
- * behind what is about to be pushed.
+ * Decides which offsets the client's member commits, and when: acknowledged positions periodically, explicit commits
+ * immediately, a partition's final position before its release, and, with at-most-once delivery, the position after the
+ * records about to be pushed.
  *
- * Owns: the answers to the client. Does not own: order, retries and lives of commits, which are those of every
- * member (MemberCommits).
+ * Owns the commit responses to the client. The ordering, retries and lifetime of commits are common to all members, and
+ * belong to MemberCommits.
  *
- * Invariant: each SubscribeCommit is answered once.
+ * Invariant: each SubscribeCommit gets exactly one response.
  */
 import { MemberCommits } from '@barnabas/client/member';
 import type { CommitAsker, SettledPosition } from '@barnabas/client/member';

@@ -1,8 +1,8 @@
 /**
- * What may be pushed to a client, in records and in bytes.
+ * Tracks the credit for pushing to a client, in records and in bytes.
  *
- * Invariant: what is taken while credit is open exceeds it by one record's bytes at most, and never in
- * records; the caller of `take` asks for no more than `limits`.
+ * Invariant: while credit is open, the byte credit is overdrawn by at most one record, and the record credit is never
+ * overdrawn. The caller of `take` must stay within `limits`.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { CreditAmount, TakeLimits } from './types.js';

@@ -1,4 +1,4 @@
-/** What is said to a client, as the wire has it. */
+/** Builds the wire messages that are sent to a client. */
 import { errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { IdentifiedPartition, MemberIdentity, Position, ServerMessage } from './types.js';

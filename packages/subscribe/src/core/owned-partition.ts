@@ -1,9 +1,9 @@
 /**
- * One partition that the client owns: where it is in it, and what is on its way to it.
+ * The state of one partition that the client owns: its positions, and the records waiting to be pushed.
  *
  * Invariants:
- *   OPN1  acknowledged <= pushedUntil <= position, where they are known
- *   OPN2  what was fetched under another generation than the present one is not here
+ *   OPN1  acknowledged <= pushedUntil <= position, whenever they are known
+ *   OPN2  only data fetched under the current generation is retained
  */
 import { PartitionProgress } from '@barnabas/client/member';
 import { Unacknowledged } from './unacknowledged.js';

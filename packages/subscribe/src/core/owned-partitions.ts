@@ -1,9 +1,10 @@
 /**
- * The partitions that the client owns, found as it names them: by the topic's name, by its id, or by both.
+ * The partitions that the client owns, looked up by topic name, topic id, or both.
  *
  * Invariants:
- *   OPS1  there is one of each name and number: that of a recreated topic comes when the deleted one's has gone
- *   OPS2  where the client says an id, it is told nothing of another topic of that name
+ *   OPS1  topic name and partition number are unique: a recreated topic's partition is added only after the deleted
+ *         topic's has been removed
+ *   OPS2  a lookup with a topic id never returns a partition of another topic with the same name
  */
 import type { OwnedPartition } from './owned-partition.js';
 import { keyOf } from './types.js';

@@ -1,13 +1,13 @@
 /**
- * Cuts fetched records into parcels while there is credit, a parcel of each partition in its turn.
+ * Splits fetched records into parcels (one message each) while there is credit, serving partitions round-robin.
  *
- * With delivery at most once a parcel is held, its credit taken, until the position behind it is
- * committed; then it is pushed. What is held is bounded, whatever the credit.
+ * With at-most-once delivery, a parcel consumes its credit and is held until the position after it is committed. Only
+ * then is it pushed. The amount held is bounded regardless of the credit.
  *
  * Invariants:
- *   PU1  a record is pushed at most once under each generation of its partition, in offset order
- *   PU2  nothing is pushed of a partition that is paused, revoked, or not yet told of
- *   PU3  with delivery at most once nothing is pushed whose position is not committed
+ *   PU1  a record is pushed at most once per generation of its partition, in offset order
+ *   PU2  nothing is pushed for a partition that is paused, revoked, or not yet announced to the client
+ *   PU3  with at-most-once delivery, a record is pushed only after its position is committed
  */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { OwnedPartition } from './owned-partition.js';

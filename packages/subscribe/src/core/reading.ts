@@ -1,14 +1,14 @@
 /**
- * Where partitions are read: fetches, look-ups of ends, seeks, pauses, and what becomes of a fetch that
- * ends.
+ * Controls the read position of each partition: fetches, lookups of log start and end offsets, seeks, pauses, and
+ * recovery when a fetch ends.
  *
- * Whatever breaks continuity begins a new generation. What was fetched before it is dropped, what was
- * pushed before it is void: it takes no credit any more, and the client hears by `sought` from where on
- * what it gets counts.
+ * Any discontinuity starts a new generation. Data fetched before it is dropped, and records pushed before it are
+ * invalidated and no longer consume credit. A `sought` message gives the client the offset from which records are
+ * valid.
  *
  * Invariants:
  *   RE1  `sought` precedes the records that are fetched from the new offset
- *   RE2  a fetch begins at the offset behind what was last taken
+ *   RE2  a fetch starts at the offset after the last record taken
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';

@@ -1,8 +1,7 @@
 /**
- * What the parts of a subscription share: the partitions, the credit, and what is to be done. Decides
- * nothing by itself.
+ * The state that the parts of a subscription share: partitions, credit and pending effects. Makes no decisions itself.
  *
- * Invariant: a generation that is in `byGeneration` is that of its partition, and no other's.
+ * Invariant: each generation in `byGeneration` is the current generation of exactly one partition, the one it maps to.
  */
 import { Credits } from './credits.js';
 import type { OwnedPartition } from './owned-partition.js';

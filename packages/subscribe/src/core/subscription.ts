@@ -1,14 +1,14 @@
 /**
- * One Subscribe stream as the node sees it: what the client says, what becomes of its membership, and
- * what is fetched, in; what is to be done, out. Does no I/O and knows no clock.
+ * The server-side state machine of one Subscribe stream. Its inputs are client requests, membership changes and fetched
+ * data, and its outputs are effects. It does no I/O and reads no clock.
  *
- * After each input the driver does what `takeEffects` says, in order, then writes what `nextPush`
- * gives, as long as the stream takes it, and comes back with `tick` at `deadlineMs`. Each of these may
- * make new effects, which come before the next push.
+ * After each input, the driver executes the effects from `takeEffects` in order, writes the parcels from `nextPush` for
+ * as long as the stream accepts them, and calls `tick` at `deadlineMs`. Each step may produce new effects, which must
+ * be executed before the next push.
  *
- * Invariants, beside those of its parts:
- *   SU1  what is pushed and not acknowledged is what credit was taken for and not given back (BY_ACK)
- *   SU2  after `leave` nothing more is pushed, committed or released
+ * Invariants, in addition to those of its parts:
+ *   SU1  with BY_ACK, the credit consumed and not yet returned equals the records pushed and not yet acknowledged
+ *   SU2  after `leave`, nothing is pushed, committed or released
  * Protocol: docs/protocols/groups.md, section 8.
  */
 import type { SettledPosition } from '@barnabas/client/member';

@@ -1,4 +1,4 @@
-/** What goes into a subscription and what comes out of it. */
+/** The input and output types of a subscription. */
 import type { GroupTopicPartition, Position } from '@barnabas/client/member';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 

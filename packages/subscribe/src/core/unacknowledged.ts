@@ -1,9 +1,9 @@
 /**
- * What was pushed of one partition and is not acknowledged, in the messages in which it was pushed.
+ * Tracks the pushed but unacknowledged records of one partition, by the message that carried them.
  *
- * A position inside a message: offsets below it may be missing, so it is taken for granted that all that
- * are above it are there. What is given back is never more than what was acknowledged; the rest follows
- * with the end of the message.
+ * Offsets can have gaps. When an acknowledged position falls inside a message, all offsets above it are therefore
+ * assumed to hold records. The credit returned never exceeds what was acknowledged, and the remainder is returned when
+ * the end of the message is acknowledged.
  */
 import type { CreditAmount } from './types.js';
 

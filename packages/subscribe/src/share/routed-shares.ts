@@ -1,9 +1,9 @@
 /**
- * ShareService as every node answers it: calls go to the coordinator of their share group, and streams are relayed to
- * it. What a node has passed on is answered where it arrives, by `local`.
+ * ShareService as served by every node: forwards calls and relays streams to the share group's coordinator. A call that
+ * another node has already forwarded is handled by `local`.
  *
- * A stream that has started ends as the coordinator's does; its client opens another. What is refused in unary calls
- * travels in the answers.
+ * Once started, a stream ends when the coordinator's stream does, and the client opens a new one. Errors of unary calls
+ * are returned in the response message.
  */
 import { callCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';

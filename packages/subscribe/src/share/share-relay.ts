@@ -1,6 +1,6 @@
 /**
- * One Consume stream of ShareService on its way through a node: finds the coordinator of its group, and passes messages
- * on in both directions. Until the coordinator has taken the consumer in, failures that pass are tried again here.
+ * Relays one Consume stream of ShareService: finds the group's coordinator and forwards messages in both directions.
+ * Transient failures are retried here until the coordinator has accepted the consumer.
  */
 import { callCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter, LeaderEndpoint } from '@barnabas/client/internals';

@@ -1,8 +1,8 @@
 /**
- * One TransactStream: one transaction. It ends well with a commit; whatever else ends it aborts.
+ * One TransactStream, which carries one transaction. Any ending other than a commit aborts the transaction.
  *
- * Messages are taken one after the other, and the stream is not read while one is being taken, so that a client
- * cannot fill the node's memory.
+ * Messages are processed one at a time, and the stream is paused meanwhile, so that a client cannot exhaust the node's
+ * memory.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
