@@ -1,6 +1,6 @@
 /**
- * One version of a request to Apache Kafka's brokers, with its answer. The messages of packages/kafka know the bytes; a
- * request here says only which fields it fills and which it reads.
+ * Defines one version of a request to an Apache Kafka broker, with its response. packages/kafka provides the encoding,
+ * so a definition here only specifies which fields it writes and reads.
  */
 import { factsOf, isFlexible, readResponse, writeRequest } from '@barnabas/kafka/messages';
 import type { Given, Requests, Responses } from '@barnabas/kafka/messages';

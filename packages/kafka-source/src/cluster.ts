@@ -1,6 +1,6 @@
 /**
- * The brokers of an Apache Kafka cluster, with a connection to each for questions. Fetches wait at the broker for records,
- * and have connections of their own.
+ * Tracks the brokers of an Apache Kafka cluster, with one connection to each for short requests. Fetches block at the
+ * broker until records arrive, so they use separate connections.
  */
 import { formatAddress } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';

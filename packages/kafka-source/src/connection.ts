@@ -1,6 +1,6 @@
 /**
- * One connection to one broker of an Apache Kafka cluster: TLS, login, and requests, which Kafka answers in their order.
- * It lives until it fails once; all that waits fails with it.
+ * One connection to an Apache Kafka broker: TLS, authentication, and requests, to which Kafka responds in order. The
+ * first failure ends the connection and fails all pending requests.
  */
 import { connect as connectPlain } from 'node:net';
 import type { Socket } from 'node:net';

@@ -1,8 +1,9 @@
 /**
- * A Fetch stream (docs/protocols/fetch.md) over Kafka's Fetch request: one request at a time to each leader, for all of its
- * partitions, which waits there for records. Batches are passed on as they are.
+ * Implements a Fetch stream (docs/protocols/fetch.md) with Kafka's Fetch request. Each leader has at most one
+ * long-polling request in flight, which covers all its partitions. Batches are forwarded unchanged.
  *
- * Invariants: those of the stream. Credit that a request may use up is held back from the others until it is answered.
+ * The invariants are those of the Fetch stream. The credit that a request may consume is reserved until its response
+ * arrives.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, splitBatches, toBarnabasError, v1 } from '@barnabas/protocol';

@@ -1,4 +1,7 @@
-/** The way of a link to an Apache Kafka cluster: what its client is given in place of addresses and credentials. */
+/**
+ * Connects a link to an Apache Kafka cluster: builds the options that the link's client uses instead of addresses and
+ * credentials.
+ */
 import type { Timers } from '@barnabas/common';
 import { formatAddress, parseAddress } from '@barnabas/common/config';
 import { readTextFile } from '@barnabas/common/text';

@@ -1,6 +1,6 @@
 /**
- * Requests to Apache Kafka's brokers that a mirror needs, each in one version that brokers from 2.8 on speak, Kafka 4
- * included. Errors are left as Kafka's numbers, which are those of this project.
+ * The Kafka requests that a mirror needs, each in one version that is supported by brokers from 2.8 on, including Kafka
+ * 4. Error codes are not translated, because Barnabas uses Kafka's codes.
  */
 import { KEYS } from '@barnabas/kafka/messages';
 import { kafkaApi, plainApi } from './api.js';

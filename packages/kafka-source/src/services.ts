@@ -1,6 +1,7 @@
 /**
- * An Apache Kafka cluster as one node of this project, as far as a mirror asks: the client of a link talks to these services
- * in its own process, and cannot tell the difference. What Kafka has no word for is refused with UNSUPPORTED_VERSION.
+ * Presents an Apache Kafka cluster as a single Barnabas node, for the calls that a mirror makes. A link's client calls
+ * these services in-process, just as it would call a real node. Calls that have no Kafka equivalent are rejected with
+ * UNSUPPORTED_VERSION.
  */
 import type { MetadataResponse } from '@barnabas/kafka/messages';
 import { topicConfig } from '@barnabas/metadata';

@@ -1,4 +1,4 @@
-/** Requests to Apache Kafka's brokers about share groups (KIP-932), from 4.1 on: see requests.ts. */
+/** Kafka requests for share groups (KIP-932), supported by brokers from 4.1 on. See requests.ts. */
 import { KEYS } from '@barnabas/kafka/messages';
 import type { ShareBatch } from '@barnabas/kafka/messages';
 import { ERRORS } from '@barnabas/protocol';

@@ -1,7 +1,7 @@
 /**
- * Share groups of an Apache Kafka cluster, as far as a mirror asks. Every user who may describe a group is told where it
- * begins. What is done with behind that, and how often records were delivered, Kafka tells only those who may
- * CLUSTER_ACTION; without that right, these records are delivered again after a promotion.
+ * Reads the share groups of an Apache Kafka cluster for a mirror. Any user who may describe a group can read its start
+ * offsets. Reading delivery counts, and which records after the start offset are complete, requires CLUSTER_ACTION.
+ * Without that permission, those records are redelivered after a promotion.
  */
 import { withBatches } from '@barnabas/kafka/messages';
 import type { ShareBatch } from '@barnabas/kafka/messages';

@@ -1,4 +1,6 @@
-/** Access rules as Kafka's administration clients list, make and delete them; they are the cluster's own (docs/security.md). */
+/**
+ * Kafka's admin requests to list, create and delete ACLs. They operate on the cluster's own ACLs (docs/security.md).
+ */
 import { ruleKey, ruleMatches, v1 } from '@barnabas/protocol';
 import type { AccessRuleFilter } from '@barnabas/protocol';
 import { DONE, told } from './answering.js';

@@ -1,6 +1,6 @@
 /**
- * The requests of Kafka's administration clients that have nothing else to do with a connection: each is answered over the
- * services that there are for gRPC, with their rules of access. What is refused as a whole is refused for each part.
+ * Dispatches the Kafka admin requests that need no connection state. Each is handled by calling the gRPC services, so
+ * their authorization applies. An error for the whole request is reported for each of its parts.
  */
 import { createAcls, deleteAcls, describeAcls } from './acl-requests.js';
 import { answered } from './answering.js';

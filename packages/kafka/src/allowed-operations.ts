@@ -1,4 +1,4 @@
-/** What a client may do with a resource, as consoles and tools ask for it (KIP-430): a bit for each of Kafka's operations. */
+/** A client's authorized operations on a resource (KIP-430), as a bit field with one bit per Kafka operation. */
 import type { Access } from '@barnabas/metadata/acls';
 import { CLUSTER_NAME } from '@barnabas/protocol';
 import type { AdministrationPorts } from './apis.js';

@@ -1,6 +1,6 @@
 /**
- * Requests as objects: what answers one takes every version that Kafka serves of it, and is not concerned with how they are
- * written (messages/codec.ts).
+ * Helpers for handlers that work on decoded requests. A handler accepts every version of its request that Kafka
+ * supports, and is independent of the wire encoding (messages/codec.ts).
  */
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { gathered } from './apis.js';

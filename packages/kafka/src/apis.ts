@@ -1,10 +1,11 @@
 /**
- * The requests of Kafka's protocol that the gateway takes, in which versions, and how they and their answers are written
+ * The Kafka APIs and versions that the gateway supports, and the encoding of their requests and responses
  * (kafka.apache.org/protocol).
  *
- * Invariant: ApiVersions names a version only if it is answered, and a feature only if all requests that Kafka has for it
- * are: clients take the newest version that both know (packages/node/src/kafka-requests.integration.test.ts sends each).
- * The oldest are those of Apache Kafka 4: from these librdkafka concludes what the cluster can do, such as GSSAPI.
+ * Invariant: ApiVersions advertises a version only if it is implemented, and a feature only if all of Kafka's requests
+ * for that feature are, because clients choose the newest version that both sides support
+ * (packages/node/src/kafka-requests.integration.test.ts sends each one). The minimum versions match Apache Kafka 4,
+ * because librdkafka infers capabilities such as GSSAPI from them.
  */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter, OfTopic } from '@barnabas/protocol';

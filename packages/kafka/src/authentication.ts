@@ -1,10 +1,11 @@
 /**
- * Who uses a connection of a Kafka client, and its way into the gateway. A client logs in by SaslHandshake and
- * SaslAuthenticate; where no login is asked for, its certificate says who it is, if it has one.
+ * Authenticates a Kafka client's connection and admits it to the gateway. A client authenticates with SaslHandshake and
+ * SaslAuthenticate. If the listener does not require SASL, the client's certificate, if any, determines its principal.
  *
- * A login that ends is told for how long it holds, and the client logs in again before that, between its requests (KIP-368).
+ * If the credentials expire, the response includes the session lifetime, and the client re-authenticates between
+ * requests before that time (KIP-368).
  *
- * Invariant: a connection belongs to one principal for as long as it is open.
+ * Invariant: a connection's principal never changes.
  */
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';

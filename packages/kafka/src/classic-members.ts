@@ -1,6 +1,6 @@
 /**
- * Members that assign the work among themselves, as Kafka Streams, Kafka Connect and schema registries do: their group is
- * at its coordinator, whichever gateway they come through, and nothing of it is kept here.
+ * Group members that use client-side assignment, such as Kafka Streams, Kafka Connect and schema registries. The
+ * coordinator holds all group state, so members can connect through any gateway, and nothing is stored here.
  */
 import { randomUUID } from 'node:crypto';
 import type { v1 } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * The requests of producers and of members of groups. What is kept of them between requests, for a connection or for all of
- * them, comes with the ports.
+ * Dispatches the requests of producers and group members. State that outlives a request, whether per connection or
+ * shared by all connections, is supplied through the ports.
  */
 import { answered } from './answering.js';
 import type { Answer, Answering } from './answering.js';

@@ -1,4 +1,4 @@
-/** The cluster as Kafka's clients see it. Gateways share out the disks of all brokers. */
+/** Describes the cluster to Kafka clients. Gateways divide the reporting of all brokers' disks among themselves. */
 import { v1 } from '@barnabas/protocol';
 import { allowedOnCluster } from './allowed-operations.js';
 import { DONE, told } from './answering.js';

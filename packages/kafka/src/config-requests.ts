@@ -1,6 +1,6 @@
 /**
- * Settings as Kafka's administration clients read and change them. Where one node stands for all brokers, its settings are
- * those of one that serves, and are set for all.
+ * Kafka's admin requests to read and change configuration. When one node represents all brokers, it reports the
+ * configuration of one live broker, and applies changes to all of them.
  */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { told } from './answering.js';

@@ -1,10 +1,10 @@
 /**
- * Members that speak Kafka's newer group protocol (KIP-848, ConsumerGroupHeartbeat). Barnabas' groups follow it inside, so
- * that heartbeats go on to the coordinator, whichever gateway they come through. They have no incarnation there: such a
- * member owns nothing whenever it joins, and each answer has its assignment.
+ * Members that use Kafka's consumer group protocol (KIP-848, ConsumerGroupHeartbeat). Barnabas groups use the same
+ * model internally, so any gateway can forward heartbeats to the coordinator. These members have no incarnation at the
+ * coordinator: they own nothing when they join, and each of its responses includes their assignment.
  *
- * A client wants an assignment only where it is new. So it is kept, for as long as the connection is open, which version
- * the client was told last; a client that connects again or has heard of a failure says all that it owns.
+ * A client expects an assignment only when it has changed, so the connection remembers the version last sent to the
+ * client. A client that reconnects or receives an error reports all the partitions that it owns.
  */
 import { randomUUID } from 'node:crypto';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Requests and answers on a socket, each behind its length. */
+/** Reads and writes length-prefixed requests and responses on a socket. */
 import type { Socket } from 'node:net';
 
 const LENGTH_BYTES = 4;

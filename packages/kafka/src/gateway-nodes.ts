@@ -1,6 +1,6 @@
 /**
- * Gateways as brokers before Kafka's clients. Their ids follow from their addresses alone, so all gateways that know
- * the same ones say the same.
+ * Presents gateways to Kafka clients as brokers. Node ids are derived from addresses alone, so gateways that know the
+ * same peers return the same metadata.
  */
 import { present } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';

@@ -1,6 +1,6 @@
 /**
- * Groups as Kafka's tools list, describe and delete them. Those to whose members the coordinator assigns are of the type
- * `Consumer`, as with Kafka's newer protocol; clients that do not know it are told of them in the form of the classic one.
+ * Kafka's admin requests to list, describe and delete groups. Groups with server-side assignment have the type
+ * `Consumer`, as in Kafka's newer group protocol. Clients that do not support that protocol see them as classic groups.
  */
 import { CONSUMER_OFFSETS_TOPIC, KafkaWriter, v1, writeAssignment, writeSubscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';

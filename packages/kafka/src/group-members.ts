@@ -1,22 +1,24 @@
 /**
- * Consumers that speak Kafka's classic group protocol, as members of Barnabas' groups, beside those that use gRPC. The
- * coordinator assigns partitions, so none of them is ever the leader that would do it (but see classic-members.ts).
+ * Lets consumers that use Kafka's classic group protocol join Barnabas groups alongside gRPC members. The coordinator
+ * assigns partitions, so none of these consumers is ever the group leader (but see classic-members.ts).
  *
- *   JoinGroup   joins, or confirms what the client has given up; the client then reads nothing that others may get
- *   SyncGroup   tells the assignment
- *   Heartbeat   goes on to the coordinator; REBALANCE_IN_PROGRESS when there is another assignment
+ *   JoinGroup   joins, or confirms a revocation; the client is then reading no partition that others may receive
+ *   SyncGroup   returns the assignment
+ *   Heartbeat   is forwarded to the coordinator; returns REBALANCE_IN_PROGRESS when there is a new assignment
  *
- * A client of the cooperative protocol reads on while it joins. What it still owns is confirmed only when it joins again
- * without it, which it does by itself after it has given partitions up.
+ * A client with the cooperative protocol keeps consuming while it joins. The revocation of a partition that it still
+ * owns is confirmed only when it rejoins without that partition, which it does automatically after revoking.
  *
- * A client that comes from another gateway, because that has ended for example, is told to join again, and takes its own
- * place then: its member id says which incarnation it is, and the next one gets the same partitions at once. Until then its
- * commits go on to the coordinator, since its generation is the member epoch with which it has joined.
+ * A client that arrives from another gateway, for example after that gateway has stopped, is asked to rejoin, and then
+ * replaces its earlier self. Its member id encodes its incarnation, and the next incarnation immediately gets the same
+ * partitions. Until then its commits are forwarded to the coordinator, because its generation is the member epoch with
+ * which it joined.
  *
- * A static member has its instance id at the coordinator too (static-members.ts).
+ * A static member's instance id is also registered with the coordinator (static-members.ts).
  *
- * Kafka answers JoinGroup when all members have joined again, so programs expect a new member to have partitions. Here others
- * give theirs up meanwhile: a new member that is to get some waits for the first of them.
+ * Kafka responds to JoinGroup once all members have rejoined, so applications expect a new member to have partitions.
+ * Here the other members revoke theirs asynchronously, so a new member that is due to receive partitions waits for the
+ * first one.
  */
 import { randomUUID } from 'node:crypto';
 import type { Clock, Timers } from '@barnabas/common';

@@ -1,4 +1,4 @@
-/** The requests of members of groups by Kafka's classic protocol (group-members.ts, classic-members.ts). */
+/** Handles the requests of Kafka's classic group protocol (group-members.ts, classic-members.ts). */
 import { BarnabasError, KafkaReader, KafkaWriter, readSubscription, v1, writeAssignment } from '@barnabas/protocol';
 import type { Subscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';

@@ -1,4 +1,4 @@
-/** The port for clients of Apache Kafka. See kafka-listener.ts. */
+/** The Kafka protocol listener. See kafka-listener.ts. */
 export { knownGateways } from './gateway-nodes.js';
 export { KafkaListener } from './kafka-listener.js';
 export type { KafkaListenerOptions, KafkaServices } from './kafka-listener.js';

@@ -1,4 +1,4 @@
-/** One connection of a Kafka client: who answers each of its requests. Who the client is: authentication.ts. */
+/** One Kafka client connection: dispatches each request to its handler. For authentication, see authentication.ts. */
 import type { Clock } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter, piecesOf, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';

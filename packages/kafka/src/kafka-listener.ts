@@ -1,6 +1,7 @@
 /**
- * A port for clients of Apache Kafka, so that programs can move one by one. Each request stands behind its length. As at
- * Kafka's brokers, a connection has one request under way, and its answers leave in order; only requests to produce overlap.
+ * A listener for Apache Kafka clients, which lets applications migrate one at a time. Requests are length-prefixed. As
+ * on a Kafka broker, a connection processes one request at a time and sends responses in order. Only Produce requests
+ * are pipelined.
  */
 import { once } from 'node:events';
 import type { Socket } from 'node:net';

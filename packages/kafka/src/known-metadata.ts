@@ -1,4 +1,4 @@
-/** What the metadata that a node follows says to Kafka's clients. */
+/** Adapts the metadata that a node follows to the view that Kafka clients need. */
 import { endpointOf, KAFKA_ENDPOINT } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { KafkaBrokers, KafkaMetadata, KafkaNode } from './seen-cluster.js';

@@ -1,6 +1,6 @@
 /**
- * Who leads instead, for answers to clients that have asked the wrong broker: they go on there at once, without asking for
- * metadata (KIP-951).
+ * Adds the current leader to responses for clients that contacted the wrong broker, so that they can retry there
+ * immediately without a metadata request (KIP-951).
  */
 import { v1 } from '@barnabas/protocol';
 import type { KafkaNode, SeenCluster } from './seen-cluster.js';

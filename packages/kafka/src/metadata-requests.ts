@@ -1,4 +1,4 @@
-/** Where everything is: topics with their leaders, and the coordinators of groups and transactions. */
+/** Metadata and FindCoordinator: topics with their leaders, and the coordinators of groups and transactions. */
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { allowedOnCluster, allowedOnTopic } from './allowed-operations.js';
 import { DONE, told } from './answering.js';

@@ -1,13 +1,14 @@
 /**
- * Transactional producers that keep their epoch, when a partition of theirs moves to this node. Their sequences are counted
- * anew from the first batch of each transaction (transactions.ts), which only the node that saw it knows. So a transaction that
- * has written to the partition through another node is refused here, and its client aborts it. Otherwise:
+ * Protects transactional producers that keep their epoch across transactions, when one of their partitions moves to
+ * this node. Their sequence numbers are rebased on the first batch of each transaction (transactions.ts), which is
+ * known only to the node that received it. A transaction that has already written to the partition through another node
+ * is therefore rejected here, and the client aborts it. Otherwise records could be lost:
  *
  *   1. A transaction writes batch 7 through node A, as sequence 0. The partition moves to node B.
- *   2. B takes batch 8 for the first, and sends it as sequence 0 too.
- *   3. The leader takes it for a repetition and acknowledges it: the transaction commits without its records.
+ *   2. B treats batch 8 as the first, and also sends it as sequence 0.
+ *   3. The leader acknowledges it as a duplicate, and the transaction commits without its records.
  *
- * Nobody is asked as long as a producer's batches follow each other here without a gap.
+ * No lookup is needed as long as a producer's batches arrive here without a sequence gap.
  */
 import { BarnabasError, errorFromProto, readBatchHeader, v1 } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';

@@ -1,4 +1,6 @@
-/** ListOffsets and OffsetForLeaderEpoch: offsets by time, at the ends of partitions, and where a leader's epoch ends. */
+/**
+ * ListOffsets and OffsetForLeaderEpoch: offsets by timestamp, log start and end offsets, and the end of a leader epoch.
+ */
 import { v1 } from '@barnabas/protocol';
 import { inOrder } from './answering.js';
 import type { Answer } from './answering.js';

@@ -1,4 +1,4 @@
-/** How groups commit offsets and ask for them, over Kafka's protocol (offsets.ts): topics have names, or ids in newer versions. */
+/** OffsetCommit and OffsetFetch (see offsets.ts). Topics are identified by name, or by id in newer versions. */
 import { v1 } from '@barnabas/protocol';
 import { inOrder } from './answering.js';
 import type { Answer } from './answering.js';

@@ -1,11 +1,11 @@
 /**
- * Offsets that a Kafka client commits over one connection. For Kafka the last commit counts, so each replaces what is there
- * (docs/protocols/groups.md, section 7). Rewinds cannot be counted here: a new connection, such as that of a transactional
- * producer, does not know how often the group has gone back.
+ * Commits and fetches a Kafka client's offsets on one connection. In Kafka the last commit wins, so each commit
+ * overwrites the stored offset (docs/protocols/groups.md, section 7). Rewinds cannot be counted here, because a new
+ * connection, such as a transactional producer's, does not know how often the group has rewound.
  *
- * Some clients (kafkajs) commit -1 or -2, the latest or the earliest offset, where the group's next records are gone. Kafka
- * keeps that as no offset. Here it is the offset that it names, but -1 leaves no record out that is behind those which
- * were deleted.
+ * Some clients (kafkajs) commit -1 (latest) or -2 (earliest) when the group's next records have been deleted. Kafka
+ * treats that as no committed offset. Here the value is resolved to the offset that it denotes, except that -1 does not
+ * skip the records that follow the deleted ones.
  */
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';

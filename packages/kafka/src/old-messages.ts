@@ -1,6 +1,7 @@
 /**
- * Produce as clients from before Kafka 0.11 send it, with messages instead of batches. Kafka names these versions too, since
- * librdkafka takes a broker without them for one that knows no compression, and serves them no more.
+ * Rejects the Produce versions from before Kafka 0.11, which carry message sets instead of record batches. Kafka no
+ * longer supports these versions either, but still advertises them, because librdkafka otherwise assumes that the
+ * broker does not support compression.
  */
 import { v1 } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Reads one partition ahead of the requests of a Kafka client, over a stream to which batches are pushed. */
+/** Prefetches one partition for a Kafka client's Fetch requests, over a stream that pushes batches. */
 import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
 import type { AskedPartition } from './fetch-sessions.js';

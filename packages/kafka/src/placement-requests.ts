@@ -1,6 +1,6 @@
 /**
- * Where replicas are, and who leads: elections, reassignments, disks and DescribeTopicPartitions, as Kafka's tools for
- * operators ask for them. Replicas are placed by hand where clients see the cluster's brokers.
+ * Kafka's admin requests for replica placement and leadership: elections, reassignments, log directories and
+ * DescribeTopicPartitions. Manual replica placement is available when clients see the cluster's actual brokers.
  */
 import { v1 } from '@barnabas/protocol';
 import { allowedOnTopic } from './allowed-operations.js';

@@ -1,9 +1,10 @@
 /**
- * What a Kafka client writes over one connection. Batches go on as they are, but for the time until which records that wait
- * are kept, in one stream to this broker and one to the services that pass on to others: a stream keeps the order of an
- * idempotent producer's batches.
+ * Handles the Produce requests of one connection. Batches are forwarded unchanged, except for the time until which
+ * delayed records are retained. One stream goes to the local broker, and another to the services that forward to other
+ * brokers. Using streams preserves the order of an idempotent producer's batches.
  *
- * What is refused as a whole is refused for each partition: Kafka's clients know no other way, and would only connect again.
+ * An error for the whole request is reported for each partition. Kafka clients understand no other form, and would
+ * simply reconnect.
  */
 import { BarnabasError, errorFromProto, markCompressed, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';

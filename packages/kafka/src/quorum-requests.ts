@@ -1,4 +1,4 @@
-/** The controllers' quorum and the features of the cluster, as Kafka's tools describe them. */
+/** Kafka's admin requests for the controller quorum and the cluster's feature levels. */
 import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { DONE, told } from './answering.js';
 import type { Answer } from './answering.js';

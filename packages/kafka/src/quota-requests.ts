@@ -1,4 +1,4 @@
-/** Quotas of users, clients and addresses, as Kafka's tools list and set them. */
+/** Kafka's admin requests to describe and alter the quotas of users, client ids and IP addresses. */
 import { v1 } from '@barnabas/protocol';
 import { DONE, told } from './answering.js';
 import type { Answer } from './answering.js';

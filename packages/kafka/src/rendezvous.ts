@@ -1,6 +1,6 @@
 /**
- * Rendezvous hashing: which node has what, so that only the share of a node moves when it comes or goes. Gateways of different
- * releases must agree on these hashes.
+ * Rendezvous hashing: maps names to nodes so that only a node's own share moves when it joins or leaves. Gateways of
+ * different releases must compute the same hashes.
  */
 
 /** The node that has what is called so; undefined: there are no nodes. */

@@ -1,10 +1,10 @@
 /**
- * The cluster as clients of Apache Kafka see it. Where brokers have ports for them, these are the brokers of the cluster, and
- * each partition and group is at its own. Elsewhere gateways stand for the brokers, and share out partitions and groups
- * among themselves (gateway-nodes.ts).
+ * The cluster as Kafka clients see it. If brokers have Kafka listeners, clients see the actual brokers, and find each
+ * partition and group on the broker that hosts it. Otherwise gateways act as the brokers, and divide the partitions and
+ * groups among themselves (gateway-nodes.ts).
  *
- * A node with such a port takes every request, and passes on what it does not have itself. So what is at a broker without such
- * a port is read and written over another, which all of them name.
+ * A node with a Kafka listener accepts every request, and forwards those that it cannot serve locally. Data on a broker
+ * without a Kafka listener is therefore read and written through another broker, and all nodes advertise the same one.
  */
 import type { Address } from '@barnabas/common/config';
 import { BarnabasError, coordinatorPartition } from '@barnabas/protocol';

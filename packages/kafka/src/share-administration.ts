@@ -1,4 +1,4 @@
-/** Share groups as Kafka's tools describe them, and set where they begin. */
+/** Kafka's admin requests to describe share groups and to set their start offsets. */
 import { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { partitionsByTopic, told } from './answering.js';

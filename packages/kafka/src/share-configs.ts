@@ -1,5 +1,6 @@
 /**
- * Settings of share groups. Kafka has them among those of groups; over gRPC they are apart, and are replaced as a whole.
+ * Share group configuration. Kafka includes it in the group configuration, whereas the gRPC API keeps it separate and
+ * replaces it as a whole.
  */
 import { BarnabasError, errorFromProto, isShareReset, shareResetOf, shareResetToProto, v1 } from '@barnabas/protocol';
 import type { ShareReset } from '@barnabas/protocol';

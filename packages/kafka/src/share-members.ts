@@ -1,7 +1,8 @@
 /**
- * ShareGroupHeartbeat: members of share groups that speak Kafka's protocol (KIP-932). Each is assigned all partitions of its
- * topics, since the group's coordinator gives out records one by one; a member consumes by what it fetches
- * (share-sessions.ts). A member that comes from another gateway is told to join again, and keeps the records that it has.
+ * ShareGroupHeartbeat: share group members that use Kafka's protocol (KIP-932). Each member is assigned all partitions
+ * of its topics, because the group's coordinator distributes individual records. Consumption is driven by the member's
+ * fetches (share-sessions.ts). A member that arrives from another gateway is asked to rejoin, and keeps its acquired
+ * records.
  */
 import type { Clock } from '@barnabas/common';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** What Kafka's share consumers say of a session and its records, in ShareFetch and ShareAcknowledge. */
+/** Parses the session fields and acknowledgements of ShareFetch and ShareAcknowledge requests. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { KEYS } from './messages/table.js';
 import type { Requests } from './messages/types.js';

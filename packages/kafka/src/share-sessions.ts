@@ -1,13 +1,14 @@
 /**
- * ShareFetch and ShareAcknowledge: how Kafka's share consumers get the records of a queue, and say what became of them. A
- * session names its partitions once; each of its requests has the next epoch. It ends with the connection that has begun it,
- * and clients may acknowledge over another one.
+ * ShareFetch and ShareAcknowledge, with which Kafka share consumers acquire and acknowledge the records of a queue. A
+ * session lists its partitions once, and each request increments its epoch. It ends with the connection that opened it,
+ * but clients may acknowledge over another connection.
  *
- *   epoch 0    another session: what the client had of the one before is given to others
- *   epoch -1   the last request: what it does not acknowledge is given to others
+ *   epoch 0    opens a new session: records acquired in the previous one are released to other consumers
+ *   epoch -1   the final request: records that it does not acknowledge are released to other consumers
  *
- * One coordinator gives out the records of all partitions. A consumer has a session at each broker, for the partitions that
- * this one leads, and only their records may come there: clients give up what another broker leads.
+ * One coordinator distributes the records of all partitions. A consumer has a session with each broker for the
+ * partitions that the broker leads. A session may return records of those partitions only, because clients discard
+ * records of partitions that another broker leads.
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';

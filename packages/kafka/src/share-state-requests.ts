@@ -1,7 +1,8 @@
 /**
- * What Kafka's brokers and mirrors ask of a share coordinator: the state of a group in single partitions, read and
- * written over ShareService. Here a group's coordinator delivers the records itself. So the state has no epochs that
- * could fence a writer, a partition needs no initialization, and only a group without consumers can be changed.
+ * The share coordinator requests that Kafka brokers and mirrors send, which read and write a group's state per
+ * partition, implemented on ShareService. In Barnabas the group's coordinator delivers the records itself. The state
+ * therefore has no epochs to fence a writer, a partition needs no initialization, and a group can be modified only
+ * while it has no consumers.
  */
 import { BarnabasError, CLUSTER_NAME, errorFromProto, v1 } from '@barnabas/protocol';
 import { DONE, told } from './answering.js';

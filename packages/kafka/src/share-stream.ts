@@ -1,7 +1,7 @@
 /**
- * One ShareConsume stream for a consumer that speaks Kafka's protocol. The coordinator pushes records, Kafka's clients ask
- * for them: so the stream is told how many are wanted, and only while a request waits. What comes after its answer has left
- * is kept for the next one, as long as it is locked.
+ * One ShareConsume stream on behalf of a Kafka share consumer. The coordinator pushes records, whereas Kafka clients
+ * poll, so the stream signals demand only while a request is waiting. Records that arrive after the response was sent
+ * are kept for the next request, as long as their locks are valid.
  */
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Records of a queue as Kafka's share consumers get them: batches, and which of their offsets are the consumer's. */
+/** Encodes queue records for Kafka share consumers: record batches, and the offsets that the consumer has acquired. */
 import { BatchBuilder, NO_PRODUCER } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 

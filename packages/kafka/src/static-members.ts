@@ -1,7 +1,8 @@
 /**
- * Static members to whom the coordinator assigns (KIP-345), where clients speak the classic protocol. Such a client says
- * nothing when it ends. So the next one with its group.instance.id lets it leave for a moment, as clients of the newer
- * protocol do themselves, and then has its partitions at once; the others hear nothing of it.
+ * Static members (KIP-345) with server-side assignment whose clients use the classic protocol. Such a client sends
+ * nothing when it shuts down. The next client with the same group.instance.id therefore leaves temporarily on its
+ * behalf, as clients of the newer protocol do themselves, and takes over its partitions immediately. The other members
+ * are not affected.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';

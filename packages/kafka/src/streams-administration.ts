@@ -1,4 +1,4 @@
-/** Streams groups as Kafka's tools describe them (kafka-streams-groups.sh). */
+/** Kafka's admin requests to describe streams groups (kafka-streams-groups.sh). */
 import { v1 } from '@barnabas/protocol';
 import { told } from './answering.js';
 import type { Answer } from './answering.js';

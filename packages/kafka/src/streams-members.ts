@@ -1,10 +1,10 @@
 /**
- * StreamsGroupHeartbeat: instances of Kafka Streams with `group.protocol=streams` (KIP-1071). Heartbeats go on to the
- * coordinator, whichever node they come through. Topics that the application needs for itself are made with its own rights.
+ * StreamsGroupHeartbeat: Kafka Streams instances with `group.protocol=streams` (KIP-1071). Any node forwards heartbeats
+ * to the coordinator. The application's internal topics are created with the application's own permissions.
  *
- * A client wants its tasks only where they are new: it answers each assignment at once. So it is kept, for as long as the
- * connection is open, which version the client was told last. One that connects again or has heard of a failure says all
- * that it has.
+ * A client expects its tasks only when they have changed, because it responds to every assignment immediately. The
+ * connection therefore remembers the version last sent to the client. A client that reconnects or receives an error
+ * reports all the tasks that it owns.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';

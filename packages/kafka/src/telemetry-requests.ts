@@ -1,6 +1,6 @@
 /**
- * Metrics of Kafka's clients (KIP-714), in the same place as those of gRPC clients: subscriptions say what is wanted of whom,
- * and the node shows the newest values on its /metrics page.
+ * Kafka client telemetry (KIP-714), handled together with that of gRPC clients. Subscriptions define which metrics to
+ * collect from which clients, and the node exposes the latest values on its /metrics page.
  */
 import { randomUUID } from 'node:crypto';
 import { crc32c, readOtlpMetrics, v1 } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Delegation tokens (KIP-48) as Kafka's administration clients make, renew, end and list them. What such a client calls the
- * HMAC is the password in bytes. The cluster does not keep it: a list has none.
+ * Kafka's admin requests to create, renew, expire and describe delegation tokens (KIP-48). The token's HMAC, in Kafka's
+ * terms, is its password as bytes. The cluster does not store it, so listings omit it.
  */
 import { delegationTokenId } from '@barnabas/handlers';
 import { v1 } from '@barnabas/protocol';

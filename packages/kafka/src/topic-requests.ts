@@ -1,4 +1,7 @@
-/** Topics as Kafka's administration clients make, grow, cut and delete them: applications often make their own at the start. */
+/**
+ * Kafka's admin requests to create and delete topics, add partitions and delete records. Applications often create
+ * their own topics at startup.
+ */
 import { v1 } from '@barnabas/protocol';
 import { DONE, inOrder, told } from './answering.js';
 import type { Answer } from './answering.js';

@@ -1,4 +1,4 @@
-/** Transactions and producers, as Kafka's tools list them. */
+/** Kafka's admin requests to list transactions and producers. */
 import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { inOrder, partitionsByTopic, told } from './answering.js';
 import type { Answer } from './answering.js';

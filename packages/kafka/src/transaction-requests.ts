@@ -1,4 +1,4 @@
-/** How Kafka's producers begin and end transactions, and commit a consumer's offsets in them. */
+/** The requests with which Kafka producers begin and end transactions, and commit consumer offsets in them. */
 import { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { inOrder } from './answering.js';

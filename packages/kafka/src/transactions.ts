@@ -1,15 +1,18 @@
 /**
- * Transactions of Kafka's producers, as Barnabas has them. A Kafka producer keeps its epoch from one transaction to the
- * next and goes on counting its batches; here each transaction has an epoch of its own and counts from 0 (KIP-890). So what
- * a batch says of its producer is rewritten. Partitions join by themselves: AddPartitionsToTxn only checks the producer.
+ * Maps the transactions of Kafka producers to Barnabas transactions. A Kafka producer keeps its epoch across
+ * transactions and continues its sequence numbers, whereas in Barnabas each transaction has its own epoch and starts at
+ * sequence 0 (KIP-890). The producer fields of each batch are therefore rewritten. Partitions are added implicitly, so
+ * AddPartitionsToTxn only validates the producer.
  *
- * Java's clients from 4.0 on do as Barnabas does, and learn each epoch when a transaction ends. What they say is true, so
- * they go on at any node, in the midst of a transaction too: the coordinator knows who is fenced.
+ * Java clients from 4.0 on behave as Barnabas does, and learn the next epoch when a transaction ends. Their producer
+ * fields are accurate, so they can continue on any node, even mid-transaction. The coordinator knows which producers
+ * are fenced.
  *
- * Of others this node may not have heard how many transactions they have ended, since each broker gets the batches for its
- * own partitions. It finds out when it is refused, from the coordinator, which knows with which epoch a producer began.
+ * For other clients, this node may not know how many transactions have ended, because each broker receives only the
+ * batches for its own partitions. When a write is rejected, the node asks the coordinator, which knows the producer's
+ * initial epoch.
  *
- * Anybody can name any producer: what a client claims to be refuses no other client until the coordinator has confirmed it.
+ * Any client can claim any producer id, so a claim fences no other client until the coordinator has confirmed it.
  */
 import {
   BarnabasError,

@@ -1,4 +1,4 @@
-/** Users' SCRAM credentials, as Kafka's tools list and set them. */
+/** Kafka's admin requests to describe and alter users' SCRAM credentials. */
 import { createHash, createHmac } from 'node:crypto';
 import { v1 } from '@barnabas/protocol';
 import { DONE, told } from './answering.js';

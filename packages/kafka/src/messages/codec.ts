@@ -1,13 +1,13 @@
 /**
- * Reads and writes each version of the messages that Kafka's brokers take and answer, as table.ts describes them and types.ts
- * declares them. A form is put together at its first use, and kept.
+ * Encodes and decodes every version of Kafka's requests and responses, as described in table.ts and declared in
+ * types.ts. The codec for a version is built on first use and cached.
  *
- *   - Fields that a version does not have are read as their defaults, and not written. So are those that are not given.
- *   - A null where a version knows none is written as what is empty.
- *   - Bytes are views: they hold the message in memory, and are not copied.
- *   - Ids are in base64url; an empty one is none.
- *   - 64-bit integers are numbers up to 2^53. Kafka's greatest, which stands for "without end", is MAX_SAFE_INTEGER.
- *   - Tagged fields that are not known are skipped.
+ *   - Fields that a version lacks are read as their defaults, and are not written. Omitted fields take their defaults.
+ *   - A null is written as the empty value in versions where the field is not nullable.
+ *   - Byte fields are views, not copies, so they keep the whole message in memory.
+ *   - Ids are in base64url. An empty string means no id.
+ *   - 64-bit integers are numbers up to 2^53. Kafka's maximum, which means "unlimited", maps to MAX_SAFE_INTEGER.
+ *   - Unknown tagged fields are skipped.
  *
  * Headers are not part of a message. Protocol: kafka.apache.org/protocol.
  */

@@ -1,4 +1,4 @@
-/** The form of what scripts/kafka-messages.mjs knows of Kafka's messages (table.ts). */
+/** The types of the message schemas that scripts/kafka-messages.mjs generates (table.ts). */
 
 /** A request that brokers answer, with what it and its answer consist of. */
 export interface MessageFacts {

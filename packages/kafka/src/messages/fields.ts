@@ -1,4 +1,6 @@
-/** What reading and writing a message have in common: which fields a version has, and what stands for one that is not given. */
+/**
+ * Helpers shared by the decoder and the encoder: the fields of a version, and the default value of an omitted field.
+ */
 import type { FieldFacts } from './facts.js';
 
 /** Of one version of a message. */

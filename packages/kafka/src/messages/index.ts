@@ -1,4 +1,4 @@
-/** Kafka's messages without the port that answers them, for whoever asks a cluster of Apache Kafka. See codec.ts. */
+/** Kafka's message codecs without the listener, for code that acts as a client of Apache Kafka. See codec.ts. */
 export { factsOf, isFlexible, readResponse, writeRequest } from './codec.js';
 export type { Given } from './codec.js';
 export { withBatches } from './share-batches.js';

@@ -1,4 +1,4 @@
-/** From fields to a function that reads them, for one version of a message (codec.ts). */
+/** Builds the decoder for one version of a message from its field definitions (codec.ts). */
 import { BarnabasError, readText, readUint16 } from '@barnabas/protocol';
 import type { KafkaReader } from '@barnabas/protocol';
 import { initialOf, isIn } from './fields.js';

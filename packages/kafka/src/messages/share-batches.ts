@@ -1,4 +1,6 @@
-/** A share group's progress in a partition: Kafka has it as ranges of offsets, ShareService as pages of 256 records. */
+/**
+ * Converts a share group's progress in a partition between Kafka's offset ranges and ShareService's 256-record pages.
+ */
 import type { v1 } from '@barnabas/protocol';
 
 /** Records of which the same is known. */

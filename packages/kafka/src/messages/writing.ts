@@ -1,4 +1,4 @@
-/** From fields to a function that writes them, for one version of a message (codec.ts). */
+/** Builds the encoder for one version of a message from its field definitions (codec.ts). */
 import { KafkaWriter, writePlainString } from '@barnabas/protocol';
 import { emptyOf, initialOf, isIn } from './fields.js';
 import type { Form } from './fields.js';
