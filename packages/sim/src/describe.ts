@@ -1,4 +1,4 @@
-/** Runs in words, for the terminal. */
+/** Formats the results of runs for the terminal. */
 import type { RunFailure, RunReport } from './kernel/report.js';
 import type { Summary } from './run-seeds.js';
 

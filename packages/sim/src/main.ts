@@ -1,8 +1,8 @@
 /**
- * `npm run sim`: runs seeds, says how fast, and on a failure prints the seed, the last events and the
- * command that replays it. Exits with status 0 if no check found a violation, or, with --plant, if the
- * injected bug was caught by the check for it. Events that were too rare only fail a run with --require-coverage,
- * because on arbitrary seeds that is a matter of chance.
+ * `npm run sim`: runs seeds and reports the rate. On a failure, prints the seed, the last events and the command that
+ * replays it. Exits with status 0 if no check found a violation or, with --plant, if the injected bug was caught by its
+ * intended check. Events that were too rare fail a run only with --require-coverage, because their frequency on
+ * arbitrary seeds is a matter of chance.
  */
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { describeFailure, describeProgress, describeSummary } from './describe.js';

@@ -1,4 +1,4 @@
-/** Runs one seed after another until one fails; with a planted bug, until one fails by a check that is there for it. */
+/** Runs seeds in sequence until one fails or, with an injected bug, until one fails a check intended for that bug. */
 import type { RunReport, Scenario } from './kernel/report.js';
 import { Tally } from './kernel/tally.js';
 

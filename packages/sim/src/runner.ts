@@ -1,4 +1,6 @@
-/** Runs the seeds of one scenario for the test suite, which names it as an argument and sends options. */
+/**
+ * Runs the seeds of one scenario for the test suite, which passes the scenario as an argument and sends the options.
+ */
 import type { RunOptions } from './kernel/report.js';
 import { SCENARIOS } from './scenarios.js';
 

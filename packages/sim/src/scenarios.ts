@@ -1,4 +1,4 @@
-/** What can be simulated. */
+/** The list of available scenarios. */
 import { brokerScenario } from './broker/scenario.js';
 import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';

@@ -1,4 +1,4 @@
-/** An administrator who deletes records, asks for offsets, and checks the answers. */
+/** A simulated administrator that deletes records, lists offsets, and checks the responses. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
 import type { BrokerProcess } from './broker-process.js';

@@ -1,6 +1,6 @@
 /**
- * What the controller does for a broker, as far as one node needs it: the metadata log as committed
- * records, the image they make, producer ids. The real records, deltas and images; no quorum.
+ * A minimal controller for a single broker: the committed metadata records, the image built from them, and producer
+ * ids. Uses the real records, deltas and images, but no quorum.
  */
 import { MetadataDelta, NO_LEADER, emptyImage, randomUuid } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';

@@ -1,6 +1,6 @@
 /**
- * Batches whose records say who made them: the value of a record is `<session> <topic-partition> <number>` and
- * padding. A session's numbers for one partition grow by one from 0.
+ * Batches whose records identify their producer. A record's value is `<session> <topic-partition> <number>` plus
+ * padding. For each session and partition, the numbers are consecutive from 0.
  */
 import { BatchBuilder, NO_PRODUCER, decodeRecords, splitBatches } from '@barnabas/protocol';
 import type { BatchHeader, CompressionType, ProducerState } from '@barnabas/protocol';

@@ -1,9 +1,9 @@
 /**
- * One life of the broker: the real replica node on a simulated disk, from its start to its death.
- * What a process has when the power goes dies with it: its timers, its calls, its streams.
+ * One broker process, from start to exit: the real replica node on a simulated disk. Its timers, calls and streams end
+ * with it on a power loss.
  *
- * Stands in for the composition root (broker.ts) and for nothing else: metadata comes as deltas of
- * the real image, streams and calls go to the real handlers.
+ * Replaces only the composition root (broker.ts). Metadata arrives as deltas of the real image, and streams and calls
+ * go to the real handlers.
  */
 import { hasValueFiles } from '../disk/mounted-value-files.js';
 import {

@@ -1,6 +1,6 @@
 /**
- * A consumer of every partition: one fetch stream, credit by small grants, now and then slow, gone,
- * or back at an earlier place, so that everything is read many times, from memory and from disk.
+ * A consumer that reads every partition over one fetch stream, granting credit in small amounts. It occasionally slows
+ * down, disconnects or seeks back, so that all records are read many times, from memory and from disk.
  */
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';

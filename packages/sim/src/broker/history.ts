@@ -1,6 +1,6 @@
 /**
- * What the broker has told clients, by acknowledging a batch or by handing it out. From then on that must
- * stay true, crashes included. The checkers compare the broker with this history and with nothing else.
+ * The batches that the broker has acknowledged or served to clients. These must remain valid from then on, even after
+ * crashes. The checkers compare the broker against this history only.
  */
 import { present } from '@barnabas/common';
 import { Violation } from '../kernel/violation.js';

@@ -1,9 +1,9 @@
 /**
- * One stream between a client and a broker over a simulated network: messages arrive whole, in
- * order, at most once, each in an event of its own; a break loses what is on its way, in each
- * direction from some point on. The broker's end is the one that its real handlers are given.
+ * One stream between a client and a broker over a simulated network. Messages arrive intact, in order and at most once,
+ * each in its own event. When the stream breaks, each direction loses its in-flight messages from some point on. The
+ * broker's end is passed to its real handlers.
  *
- * A client end that was closed hears nothing more; what it sent may still reach the broker.
+ * A closed client end receives nothing further, but messages that it already sent may still reach the broker.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Dice } from '../kernel/dice.js';

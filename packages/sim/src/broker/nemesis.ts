@@ -1,4 +1,4 @@
-/** What goes wrong in a run, and the operator who starts the broker again. */
+/** Injects the faults of a run, and restarts the broker as an operator would. */
 import { unreachable } from '@barnabas/common';
 import { isTransient } from '../disk/disk-errors.js';
 import type { Fault } from './plan.js';

@@ -1,9 +1,8 @@
 /**
- * What was told of one partition of one incarnation of a topic.
+ * The history reported to clients for one partition of one incarnation of a topic.
  *
- * Where the topic is synced by number or time only (isRelaxed), a loss of power may take the end of
- * it: from the last known recovery point on, nothing is expected until the log is open again and
- * says where it ends.
+ * If the topic is synced only by count or time (isRelaxed), a power loss may remove the tail of the log. Nothing is
+ * then expected beyond the last known recovery point until the log is reopened and reports its end offset.
  */
 import { Violation } from '../kernel/violation.js';
 import { nameOf } from './batches.js';

@@ -1,4 +1,4 @@
-/** A producer's way to one partition: batches in order, of which the first few may be in flight. */
+/** A producer's ordered queue of batches for one partition. The first few may be in flight. */
 import type { v1 } from '@barnabas/protocol';
 import { makeBatch } from './batches.js';
 import type { BatchPlan } from './batches.js';

@@ -1,4 +1,4 @@
-/** What a seed decides before its run begins: topics, sizes, which faults there are and how often. */
+/** The parameters that a seed determines before a run starts: topics, sizes, and the kinds and rates of faults. */
 import { brokerConfig } from '@barnabas/broker/parts';
 import type { BrokerConfig } from '@barnabas/broker/parts';
 import type { DiskLatency } from '../disk/simulated-disk.js';

@@ -1,8 +1,8 @@
 /**
- * A producer as Kafka's protocol wants it: batches of one partition in order, up to five in flight,
- * retried after errors that allow it and after connections that broke, with their first sequence.
- * When it must give up it goes on under a new producer id. Written for the simulator: it also does
- * what clients should not (the same request twice, connections left behind).
+ * A producer that follows Kafka's protocol. It sends each partition's batches in order with up to five in flight, and
+ * retries them with their original sequence after retriable errors and broken connections. If it must give up, it
+ * continues with a new producer id. It is written for the simulator, and also misbehaves by sending duplicate requests
+ * and abandoning connections.
  */
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { BarnabasError, CompressionType } from '@barnabas/protocol';

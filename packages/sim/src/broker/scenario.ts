@@ -1,6 +1,6 @@
 /**
- * One broker under clients and faults. Two phases: first everything may go wrong while the
- * checks look on; then all is healed, and whatever was begun must end within bounded virtual time.
+ * One broker with clients and faults, in two phases. First, any fault may occur while the checks run. Then all faults
+ * are healed, and all pending operations must complete within a bounded virtual time.
  */
 import { run } from '../kernel/play.js';
 import type { Events, Play } from '../kernel/play.js';

@@ -1,4 +1,4 @@
-/** The surroundings of a broker's process: time, disk, controller, and the run that notes its faults. */
+/** The environment of a broker process: time, disk, controller, and the run that records its failures. */
 import type { SimulatedDisk } from '../disk/simulated-disk.js';
 import type { Dice } from '../kernel/dice.js';
 import type { Scheduler } from '../kernel/scheduler.js';

@@ -1,4 +1,4 @@
-/** The topics of a run and what may be expected of each. */
+/** The topics of a run and the guarantees expected of each. */
 import type { Dice } from '../kernel/dice.js';
 
 export interface TopicPlan {

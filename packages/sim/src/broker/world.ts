@@ -1,6 +1,6 @@
 /**
- * Everything that a run has: time, disk, network, the broker's present life, what it has said.
- * Owns the broker's life and death; who lives in the world (clients, operators) is the scenario's.
+ * The state of a run: time, disk, network, the current broker process, and the history of its responses. Starts and
+ * stops the broker. Clients and operators belong to the scenario.
  */
 import { SimulatedDisk } from '../disk/simulated-disk.js';
 import { Stage } from '../kernel/stage.js';

@@ -1,4 +1,6 @@
-/** What a seed decides about a run of the cleanup scenario: a small cluster whose topics expire within seconds. */
+/**
+ * The parameters that a seed determines for the cleanup scenario: a small cluster whose topics expire within seconds.
+ */
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterFault, ClusterPlan, Need } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';

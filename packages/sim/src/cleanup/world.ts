@@ -1,4 +1,4 @@
-/** A cluster with a remote store, the records that were committed in it, and brokers that stay away for long. */
+/** A cluster with remote storage, its committed records, and brokers that stay down for long periods. */
 import type { PartitionLog } from '@barnabas/log';
 import { decodeRecords } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Waits for a follower to be admitted to an ISR, and acts just then: if the leader is lost at that moment, a follower
- * that was admitted too early lacks records that only the leader had.
+ * Waits for a follower to join an ISR, and acts at that moment. If the leader fails right then, a follower that was
+ * admitted too early is missing records that only the leader had.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { Cluster } from './cluster.js';

@@ -1,4 +1,4 @@
-/** A cluster in its world: machines, network, topics, and what is known of it all from outside. */
+/** A simulated cluster: machines, network, topics, and the externally observed state. */
 import type { ReplicaNode } from '@barnabas/broker/parts';
 import { NO_LEADER } from '@barnabas/metadata';
 import type { MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';

@@ -1,8 +1,7 @@
 /**
- * A burst of faults at one partition: a dozen of them hit the brokers that lead and follow it at that moment, singly
- * or several at once, with pauses from a millisecond to seconds. Races of replication need several things to
- * happen to the same few brokers within one round trip; troubles that fall on the whole cluster seldom meet
- * there.
+ * A burst of a dozen faults aimed at one partition. They hit its current leader and followers, singly or together, at
+ * intervals from a millisecond to seconds. Replication races need several events on the same few brokers within one
+ * round trip, which faults spread over the whole cluster rarely produce.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import { onceAdmitted } from './admission.js';

@@ -1,4 +1,4 @@
-/** What goes wrong with a cluster. */
+/** Injects faults into a cluster. */
 import { unreachable } from '@barnabas/common';
 import { NO_LEADER } from '@barnabas/metadata';
 import type { Events } from '../kernel/play.js';

@@ -1,7 +1,7 @@
 /**
- * The operator of a simulated cluster. Starts machines again. Where a broker holds the last complete replica of a
- * partition and cannot use it, the operator restarts the broker, or, if the replica has rotted or was restored from
- * an older copy, accepts the loss. The operator does nothing about transient failures: the cluster must recover itself.
+ * The operator of a simulated cluster, which restarts machines. If a broker holds the last complete replica of a
+ * partition and cannot use it, the operator restarts the broker, or accepts the data loss if the replica is corrupt or
+ * was restored from an older copy. The operator ignores transient failures: the cluster must recover by itself.
  */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
 import { isTransient } from '../disk/disk-errors.js';

@@ -1,4 +1,4 @@
-/** Troubles of the network, each with a time after which it is over. */
+/** Network faults, each of which ends after a set duration. */
 import type { RoleNode } from './nodes/role-node.js';
 import type { Surroundings } from './surroundings.js';
 

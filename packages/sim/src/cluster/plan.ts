@@ -1,4 +1,4 @@
-/** What a seed decides about a cluster before its run begins: sizes, patience, topics, which faults there are. */
+/** The cluster parameters that a seed determines before a run starts: sizes, timeouts, topics, and kinds of fault. */
 import { brokerConfig } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
 import { controllerConfig } from '@barnabas/controller';

@@ -1,10 +1,10 @@
 /**
- * Takes copies of disks, and later restores a node from one, as an operator does with a volume snapshot.
+ * Copies disks and later restores a node from a copy, as an operator does with a volume snapshot.
  *
- * A copy is restored only when the cluster can be expected to cope: for a broker, once the metadata log has a later disk
- * generation than the copy; for a controller, when the two others hold every entry that it has acknowledged.
+ * A copy is restored only when the cluster should be able to tolerate it. For a broker, the metadata log must have a
+ * later disk generation than the copy. For a controller, the other two must hold every entry that it has acknowledged.
  *
- *   restore   a broker does not serve from an older copy before the controller has stopped counting on it
+ *   restore   a broker does not serve from an older copy until the controller has stopped relying on it
  */
 import type { MemoryStoreFactory } from '@barnabas/store';
 import { Violation } from '../kernel/violation.js';

@@ -1,8 +1,8 @@
 /**
- * Changes a stored byte in one replica of a partition all of whose replicas are in sync: the others have the
- * records that this one loses. Spares the last entry, since a log takes damage at its very end for a torn write
- * and cuts it off. Spares a batch's leader epoch too, since the CRC does not cover it and no read would find the
- * damage (a batch's offset is checked otherwise).
+ * Corrupts a stored byte in one replica of a partition whose replicas are all in sync, so the others still have the
+ * affected records. Skips the last entry, because a log treats damage at its tail as a torn write and truncates it.
+ * Also skips a batch's leader epoch, because the CRC does not cover it and no read would detect the damage. (A batch's
+ * offset is verified separately.)
  */
 import type { Cluster } from './cluster.js';
 

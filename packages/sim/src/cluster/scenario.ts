@@ -1,7 +1,7 @@
 /**
- * Three controllers, three to five brokers, and clients: the real roles and the real client on
- * simulated disks and a simulated network. First everything may go wrong while the checks look on;
- * then all is healed, and everything that was begun must end, every replica be in sync and equal.
+ * Three controllers, three to five brokers, and clients, using the real roles and the real client on simulated disks
+ * and a simulated network. First, any fault may occur while the checks run. Then all faults are healed: all pending
+ * operations must complete, and all replicas must be in sync and identical.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { run } from '../kernel/play.js';

@@ -1,4 +1,4 @@
-/** What nodes, clients and the operator of a simulated cluster share: time, network, metadata, checks. */
+/** The environment shared by a simulated cluster's nodes, clients and operator: time, network, metadata and checks. */
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Network } from './network/network.js';
 import type { ClusterPlant, PlantSite } from './plants/plant.js';

@@ -1,7 +1,6 @@
 /**
- * The sequence in which most races of replication lie: a follower loses its leader until it falls
- * out of the ISR, comes back while the controllers are slow to answer, perhaps loses it again, and
- * then the leader is lost.
+ * The fault sequence that exposes most replication races. A follower loses contact with its leader until it drops out
+ * of the ISR, returns while the controllers are responding slowly, and may lose contact again. Then the leader fails.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import { onceAdmitted } from './admission.js';

@@ -1,4 +1,4 @@
-/** Stores that do not do as they are told, for planted bugs. */
+/** Misbehaving stores, used for injected bugs. */
 import type { KeyValueStore, StoreFactory, ValueFile } from '@barnabas/store';
 import type { Dice } from '../kernel/dice.js';
 import { withOverrides } from '../kernel/overrides.js';

@@ -1,4 +1,4 @@
-/** The stores on a simulated disk as one process opens them: every call is an event of its own. */
+/** Opens the stores of a simulated disk for one process. Every call is a separate event. */
 import { FailureLatch } from '@barnabas/store';
 import type { JournalFiles, KeyValueStore, OpenOptions, StoreFactory, ValueFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';

@@ -1,6 +1,6 @@
 /**
- * The files of a journal on a simulated disk. An append is two events: a part of it reaches the disk, then the rest. So
- * the power can go in between, and a call that fails may have left a part.
+ * Journal files on a simulated disk. An append takes two events: part of the data reaches the disk, then the rest.
+ * Power can be lost between them, and a failed call may leave a partial write.
  */
 import type { JournalFile, JournalFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';

@@ -1,10 +1,10 @@
 /**
- * One store on a simulated disk. A synced write is two events, so that the power can go between its
- * reaching the operating system and its reaching the disk. Calls of one process complete in any order.
+ * One store on a simulated disk. A synced write takes two events, so power can be lost after it reaches the operating
+ * system but before it reaches the disk. A process's calls can complete in any order.
  *
- * A write is refused whole or applied whole (KV2 of the port); a sync puts on disk whatever was
- * applied before it, as an fsync of LevelDB's write-ahead file does. A failed sync drops that data, and the next
- * one succeeds: only the product's FailureLatch, which LevelStore uses too, makes the failure final (KV6).
+ * A write is applied or rejected atomically (KV2 of the port). A sync persists all writes applied before it, like an
+ * fsync of LevelDB's write-ahead log. A failed sync drops that data, and the next one succeeds: only the product's
+ * FailureLatch, which LevelStore also uses, makes the failure permanent (KV6).
  */
 import { StoreError } from '@barnabas/store';
 import type { Entry, FailureLatch, KeyRange, KeyValueStore, MemoryStore, ReadOptions } from '@barnabas/store';

@@ -1,7 +1,7 @@
 /**
- * Value files on a simulated disk. A write is two events, and its sync a third: so the power can go when a part of it has
- * reached the disk, and a call that fails may have left a part. A failed sync drops the file's dirty data, and fails
- * the other calls in flight too, as it does on Linux if each has its own descriptor.
+ * Value files on a simulated disk. A write takes two events and its sync a third, so a power loss or a failed call may
+ * leave a partial write. A failed sync drops the file's dirty data and also fails the other calls in flight, as on
+ * Linux when each has its own descriptor.
  */
 import type { StoreFactory, ValueFile, ValueFiles } from '@barnabas/store';
 import { withOverrides } from '../kernel/overrides.js';

@@ -1,8 +1,8 @@
 /**
- * The disk of one simulated machine: memory stores whose calls take time, stall and fail, and which
- * forget what was not synced when the power goes. It outlives the processes that use it.
+ * The disk of a simulated machine: memory stores whose calls can be slow, stall or fail, and which lose unsynced data
+ * on a power loss. The disk survives process restarts.
  *
- * Owns: when a call completes and whether it does. What a store is stays with @barnabas/store.
+ * Decides whether and when a call completes. The store's semantics are implemented in @barnabas/store.
  */
 import { MemoryStoreFactory } from '@barnabas/store';
 import { diskError } from './disk-errors.js';

@@ -1,4 +1,4 @@
-/** What befalls groups as a whole: coordinators that go, groups that sleep and are reset meanwhile. */
+/** Injects faults that affect whole groups: coordinator failures, and groups that go idle and are reset meanwhile. */
 import { GroupCalls, MemberOffsets, NOBODYS_MEMBER } from '@barnabas/client/internals';
 import { partitionKey } from '@barnabas/broker/parts';
 import { BarnabasError } from '@barnabas/protocol';

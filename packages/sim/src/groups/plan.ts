@@ -1,4 +1,4 @@
-/** What a seed decides about groups before its run begins: their cluster, their members, and what the members do. */
+/** The group parameters that a seed determines before a run starts: the cluster, the members, and their behaviour. */
 import type { Dice } from '../kernel/dice.js';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';

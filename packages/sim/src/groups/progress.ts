@@ -1,4 +1,6 @@
-/** What is missing of a group until it has read and committed everything, all its members there and in agreement. */
+/**
+ * Reports what a group still needs to converge: all records read and committed, all members present and in agreement.
+ */
 import { partitionKey, stateOf } from '@barnabas/broker/parts';
 import type { MemberSlot } from './members/member-slot.js';
 import type { GroupsWorld } from './world.js';

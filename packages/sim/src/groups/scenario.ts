@@ -1,7 +1,7 @@
 /**
- * Consumer groups on a cluster of real controllers and brokers: members made of the real Membership and
- * real consumers come and go, stall, crash, resume and lie, while coordinators move and topics change. Then all
- * is healed: every group must be stable, and have been given and have committed every record.
+ * Consumer groups on a cluster of real controllers and brokers. Members built from the real Membership and real
+ * consumers join, leave, stall, crash, resume and misreport, while coordinators move and topics change. After all
+ * faults are healed, every group must be stable and must have received and committed every record.
  */
 import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';

@@ -1,4 +1,4 @@
-/** A cluster with groups in it, and what is known of them from outside. */
+/** A cluster with consumer groups, and their externally observed state. */
 import type { GroupShard } from '@barnabas/broker/parts';
 import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';

@@ -1,4 +1,4 @@
-/** Seeded choices, in the words in which a simulation makes them. */
+/** Seeded random choices, with helpers for the kinds that simulations need. */
 import { present } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
 

@@ -1,4 +1,4 @@
-/** The target with some of its members replaced; everything else, private state included, stays its own. */
+/** Wraps a target and overrides some of its members. Everything else, including private state, remains the target's. */
 export function withOverrides<T extends object>(target: T, overrides: Partial<T>): T {
   return new Proxy(target, {
     get(_, key) {

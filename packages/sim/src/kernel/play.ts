@@ -1,4 +1,4 @@
-/** Runs one seed of a scenario: event after event until it has had enough, or a check finds something. */
+/** Runs one seed of a scenario, event by event, until the scenario finishes or a check fails. */
 import type { RunFailure, RunOptions, RunReport } from './report.js';
 import type { Stage } from './stage.js';
 import { StrayRejections } from './stray-rejections.js';

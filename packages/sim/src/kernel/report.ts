@@ -1,4 +1,4 @@
-/** What a run of one seed came to. */
+/** The result of running one seed. */
 export interface RunReport {
   readonly scenario: string;
   readonly seed: number;

@@ -1,11 +1,11 @@
 /**
- * Virtual time, one event at a time. Whatever is due at the same instant comes in an order that the
- * seed chooses; between two events every promise of the parts under test runs as far as it can.
- * Real parts get a Scope as their timers: it dies with the process that it stands for.
+ * Runs events one at a time in virtual time. The seed determines the order of simultaneous events. Between events, all
+ * promises of the components under test run as far as they can. Real components use a Scope for their timers, which
+ * ends with the process that it represents.
  *
  * Invariants:
- *   SC1  nothing under test runs except inside an event, so a run depends on its seed alone
- *   SC2  after a scope has ended, nothing of it runs and no promise of it settles
+ *   SC1  code under test runs only inside an event, so a run depends only on its seed
+ *   SC2  after a scope ends, none of its callbacks run and none of its promises settle
  */
 import { VirtualTime, present } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';

@@ -1,6 +1,6 @@
 /**
- * The time of a machine whose clock runs fast or slow: what its process takes for a second is
- * `1 / rate` seconds. Timers die with the process, as those of its scope do.
+ * Time on a machine whose clock runs fast or slow: one second for its process lasts `1 / rate` seconds. Like the timers
+ * of its scope, its timers end with the process.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { Scheduler, Scope } from './scheduler.js';

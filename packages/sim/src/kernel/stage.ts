@@ -1,4 +1,4 @@
-/** What every run has, whatever is simulated: chance, time, a record of what happened, and a first failure. */
+/** State common to the runs of all scenarios: randomness, time, a record of events, and the first failure. */
 import { SeededRandom } from '@barnabas/common';
 import { Dice } from './dice.js';
 import { Scheduler } from './scheduler.js';

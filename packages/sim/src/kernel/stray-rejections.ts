@@ -1,6 +1,6 @@
 /**
- * Promises of the parts under test that are rejected without a handler: in production each of them ends
- * the process, so each of them fails a run.
+ * Detects unhandled promise rejections in the components under test. In production each would terminate the process, so
+ * each fails the run.
  */
 export class StrayRejections {
   #first: unknown;

@@ -1,4 +1,4 @@
-/** Counts what a run went through, so that a test can tell a run in which nothing happened. */
+/** Counts the events of a run, so that a test can detect a run in which nothing happened. */
 export class Tally {
   readonly #counts = new Map<string, number>();
 

@@ -1,6 +1,6 @@
 /**
- * The trace of a run: a hash over every line, so that two runs of one seed can be compared, and the last
- * lines, to be read when the run has failed.
+ * The trace of a run: a hash of all lines, for comparing two runs of a seed, and the most recent lines, for diagnosing
+ * a failure.
  */
 import { createHash } from 'node:crypto';
 

@@ -1,4 +1,4 @@
-/** A promise of the system under test that a checker found broken. `check` is the checker's name. */
+/** A violated guarantee of the system under test. `check` is the name of the checker that found it. */
 import type { Facts } from '@barnabas/common';
 
 export class Violation extends Error {

@@ -1,13 +1,13 @@
 /**
- * Is a history linearizable? Wing and Gong's search for an order of the operations, as Lowe refined it
- * ("Testing for linearizability", 2017): whichever operation may come next is tried, and no state of
- * the search (what has been placed, and what it led to) is looked at twice.
+ * Checks whether a history is linearizable, using Wing and Gong's search as refined by Lowe ("Testing for
+ * linearizability", 2017). It tries each operation that could come next, and never revisits a search state (the
+ * operations linearized so far and their resulting state).
  *
- * An operation whose outcome is unknown has no end: it may have taken effect at any time after it was
- * invoked, or never.
+ * An operation with an unknown outcome never completes: it may have taken effect at any time after its invocation, or
+ * not at all.
  *
- * Knows nothing of time or of what the operations are: the order of invocations and ends is given as
- * numbers, what an operation does as a model.
+ * The checker is independent of time and of the kind of operation. The order of invocations and completions is given as
+ * numbers, and the effect of operations as a model.
  */
 
 export interface Operation<Action> {

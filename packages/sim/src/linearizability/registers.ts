@@ -1,11 +1,11 @@
 /**
- * Registers that are written and read: their model, and the check of a history of several of them.
+ * The model of a read/write register, and the check for a history of several registers.
  *
- * Two shortcuts, both exact:
- *   - each register is judged alone; a history is linearizable if each object's part of it is (Herlihy and Wing)
- *   - a write of unknown outcome whose value was never read is left out: as no read stands between it
- *     and the next write, an order with it is one without it as well. Without this shortcut every such
- *     write doubles the search. The shortcut needs values that are written once.
+ * Two optimizations apply, neither of which changes the result:
+ *   - Each register is checked separately. A history is linearizable if each object's subhistory is (Herlihy and Wing).
+ *   - A write with an unknown outcome is omitted if its value was never read. No read falls between it and the next
+ *     write, so an order that is valid with it is also valid without it. Each such write would otherwise double the
+ *     search. This requires that every value is written only once.
  */
 import { checkLinearizable } from './checker.js';
 import type { Model, Operation } from './checker.js';

@@ -1,8 +1,8 @@
 /**
- * What is committed, from outside: the records of the queue, the letters of its dead letter topic, and what the records
- * of __share_group_state say of each. The pages are read here by themselves, not with the coordinator's own code.
+ * The externally observed committed state: the queue's records, its dead letter topic, and each record's state in
+ * __share_group_state. The pages are decoded here, independently of the coordinator's code.
  *
- *   counts   each delivery that has failed adds one to what is written down, and none is forgotten
+ *   counts   each failed delivery increments the stored count, and none is lost
  */
 import { decodeShareRecord } from '@barnabas/broker/parts';
 import { SHARE_GROUP_STATE_TOPIC, consumedRecords } from '@barnabas/protocol';

@@ -1,10 +1,10 @@
 /**
- * Which consumer holds which record, as one coordinator gives them out. Watches the coordinator's requests and
- * decisions, and works out by itself when a lock ends.
+ * Tracks which consumer holds each record that one coordinator delivers. Observes the coordinator's requests and
+ * decisions, and computes lock expiry independently.
  *
- *   exclusive   a record is given to another only when its lock has ended, or its consumer has let it go or is gone
- *   order       of the records with one key one is given out at a time
- *   counts      the next delivery of a record has the next number, unless it was given back or never started
+ *   exclusive   a record goes to another consumer only after its lock expires, or its holder releases it or is gone
+ *   order       only one record per key is held at a time
+ *   counts      each delivery of a record increments its count, unless the record was returned or never started
  */
 import type { ShareShard } from '@barnabas/broker/parts';
 import { v1 } from '@barnabas/protocol';

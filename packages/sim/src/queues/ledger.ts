@@ -1,13 +1,13 @@
 /**
- * Compares the records that workers were given, and their acknowledgements, with what is committed. The violations:
+ * Compares the records delivered to workers, and their acknowledgements, with the committed state. The violations:
  *
- *   again         a record is given out after a worker was told that its ACCEPT holds; or two workers were told so
- *   accepted      an acknowledgement that a worker was told to hold is not written down
- *   counts        a delivery's number does not follow on the failed ones, or is beyond the limit
- *   order         a record comes before the earlier records with the same key are done with
- *   early         a record comes before its time, or before the pause after a failed delivery is over
- *   lost          in the end a record is neither accepted nor given up for a reason
- *   dead-letters  a record that was given up is not in the dead letter topic as it was, or another record is
+ *   again         a record is delivered after its ACCEPT was confirmed, or ACCEPT was confirmed to two workers
+ *   accepted      a confirmed acknowledgement is not persisted
+ *   counts        a delivery count does not follow from the failed deliveries, or exceeds the limit
+ *   order         a record is delivered before earlier records with the same key are finished
+ *   early         a record is delivered before it is due, or before the backoff after a failed delivery has elapsed
+ *   lost          at the end, a record is neither accepted nor abandoned for a valid reason
+ *   dead-letters  an abandoned record is missing or altered in the dead letter topic, or another record is in it
  */
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import type { v1 } from '@barnabas/protocol';

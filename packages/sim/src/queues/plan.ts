@@ -1,4 +1,4 @@
-/** What a seed decides about queues before its run begins: the cluster under them, their share groups, who works on them. */
+/** The queue parameters that a seed determines before a run starts: the cluster, the share groups, and the workers. */
 import type { QueueOptions } from '@barnabas/client';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';

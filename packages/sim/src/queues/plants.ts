@@ -1,4 +1,4 @@
-/** Bugs in queues, one at least for each check of holds.ts, ledger.ts and committed.ts. */
+/** Injected bugs in queues, at least one for each check in holds.ts, ledger.ts and committed.ts. */
 import type { ShareGroup, ShareShard } from '@barnabas/broker/parts';
 import { v1 } from '@barnabas/protocol';
 import type { ClusterPlant, PlantSite } from '../cluster/plants/plant.js';

@@ -1,7 +1,7 @@
 /**
- * Queues on a cluster of real controllers and brokers: workers with the real client accept, release, reject, fall silent
- * and die, while leaders and coordinators go away. Then all is healed: every group must be done with every record, and
- * what was given up be in the dead letter topic.
+ * Queues on a cluster of real controllers and brokers. Workers that use the real client accept, release, reject, stop
+ * responding and crash, while leaders and coordinators fail. After all faults are healed, every group must have
+ * finished every record, and abandoned records must be in the dead letter topic.
  */
 import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';

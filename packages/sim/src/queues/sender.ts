@@ -1,4 +1,4 @@
-/** A program that sends to the queue: some records have keys, some wait for their time, some expire. */
+/** A program that sends records to the queue. Some have keys, some are delayed, and some expire. */
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
 import { QUEUE } from './plan.js';

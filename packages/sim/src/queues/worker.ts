@@ -1,6 +1,6 @@
 /**
- * A place for a worker: programs with the real client work on the queue there one after the other. They accept, release,
- * reject, renew, forget records, close, and die.
+ * A worker slot, in which successive programs consume the queue with the real client. They accept, release, reject,
+ * renew and ignore records, and they close or crash.
  */
 import type { AcknowledgeType, Queue, QueueConsumer, QueueRecord } from '@barnabas/client';
 import { RejectRecord } from '@barnabas/client';

@@ -1,4 +1,4 @@
-/** A cluster with queues in it, and what is known of them from outside. */
+/** A cluster with queues, and their externally observed state. */
 import type { ShareShard } from '@barnabas/broker/parts';
 import { SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';

@@ -1,10 +1,10 @@
 /**
- * An administrator who changes the voters and the leader, one call after another: makes voters of observers,
- * takes the vote from voters, the leader included, hands over the lead, and replaces voters whose disk is gone.
+ * A simulated administrator that changes the voters and the leader, one call at a time. It promotes observers, demotes
+ * voters (including the leader), transfers leadership, and replaces voters that have lost their disk.
  *
- * The administrator is as careful as an operator should be. A disk is given up only while all nodes are up and
- * agree on the voters, so that a majority of the disks is left. While a voter's disk is gone, no other voter is
- * removed. In the end that voter is removed, so that the node can follow with its new disk.
+ * It is as careful as an operator should be. A disk is discarded only while all nodes are up and agree on the voters,
+ * so that a majority of the disks remains. While a voter's disk is lost, no other voter is removed. That voter is
+ * eventually removed, so that the node can follow the leader with its new disk.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { RaftNode, RaftStatus, ReplicaStatus } from '@barnabas/raft';

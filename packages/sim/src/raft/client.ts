@@ -1,4 +1,4 @@
-/** A client that writes and reads registers, one call after another, mostly at a node that it takes for the leader. */
+/** A client that writes and reads registers one call at a time, usually on the node that it believes is the leader. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { RaftNode } from '@barnabas/raft';
 import type { Ledger } from './ledger.js';

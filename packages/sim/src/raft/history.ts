@@ -1,4 +1,4 @@
-/** What clients asked for and were told, in the order in which they did. */
+/** The clients' requests and responses, in the order in which they occurred. */
 import type { RegisterAction, RegisterOperation } from '../linearizability/registers.js';
 
 /** An operation that has begun. Until it is said how it ended, its outcome is unknown. */

@@ -1,6 +1,6 @@
 /**
- * The state machine of a simulated node: all entries that were ever applied, in order, and the values of a
- * few registers that follow from them. A command `<value> <register>` writes a register; its value is unique.
+ * The state machine of a simulated node: all applied entries in order, and the resulting values of a few registers. The
+ * command `<value> <register>` writes a unique value to a register.
  */
 import { assert } from '@barnabas/common';
 import type { AppliedEntry, StateMachine, StoredSnapshot } from '@barnabas/raft';

@@ -1,4 +1,4 @@
-/** What goes wrong with a quorum, and the operator who starts nodes again. */
+/** Injects faults into a quorum, and restarts nodes as an operator would. */
 import { unreachable } from '@barnabas/common';
 import type { Fault } from './plan.js';
 import type { Quorum } from './quorum.js';

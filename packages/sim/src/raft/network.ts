@@ -1,4 +1,7 @@
-/** Datagrams between the nodes of a quorum: delayed, out of order, late, lost, doubled, and cut in either direction. */
+/**
+ * Datagrams between a quorum's nodes. They can be delayed, reordered, late, lost, duplicated, or blocked in either
+ * direction.
+ */
 import type { PeerMessage, RaftStatus, RaftTransport } from '@barnabas/raft';
 import type { Scope } from '../kernel/scheduler.js';
 import type { Stage } from '../kernel/stage.js';

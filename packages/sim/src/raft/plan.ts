@@ -1,4 +1,4 @@
-/** What a seed decides about a quorum: how many nodes, how patient, which faults. */
+/** The quorum parameters that a seed determines: the number of nodes, the timeouts, and the faults. */
 import type { RaftConfig } from '@barnabas/raft';
 import type { DiskLatency } from '../disk/simulated-disk.js';
 import type { Dice } from '../kernel/dice.js';

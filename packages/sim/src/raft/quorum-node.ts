@@ -1,4 +1,4 @@
-/** A node of the quorum over its lives: its disk stays, its process comes and goes. */
+/** A quorum node, whose disk persists across process restarts. */
 import { silentLogger } from '@barnabas/common';
 import { startRaft } from '@barnabas/raft';
 import type { RaftNode, RaftOptions } from '@barnabas/raft';

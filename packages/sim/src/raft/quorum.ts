@@ -1,4 +1,4 @@
-/** A quorum in its world: nodes, the network between them, and what is known of them from outside. */
+/** A simulated quorum: its nodes, the network between them, and their externally observed state. */
 import type { PeerMessage, RaftStatus } from '@barnabas/raft';
 import { Stage } from '../kernel/stage.js';
 import { registersProblem } from '../linearizability/registers.js';

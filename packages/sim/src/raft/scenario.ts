@@ -1,6 +1,6 @@
 /**
- * Quorums of one, three and five real Raft nodes, each on a disk of its own, under clients and
- * faults; then all is healed, and the quorum must commit again and come level.
+ * Quorums of one, three and five real Raft nodes, each with its own disk, with clients and faults. After all faults are
+ * healed, the quorum must commit again and all nodes must catch up.
  */
 import { run } from '../kernel/play.js';
 import type { Events, Play } from '../kernel/play.js';

@@ -1,14 +1,14 @@
 /**
- * What every scenario must show in the test suite: it keeps its promises, a seed says everything, and each planted
- * bug is caught by a check that is there for it. Whether enough happens in its runs, `npm run sim` checks.
+ * The tests that every scenario must pass: its guarantees hold, a seed fully determines a run, and each injected bug is
+ * caught by its intended check. `npm run sim` checks that the runs cover enough events.
  *
- * The runs are those of the compiled simulator, in a process of its own: in jest's module contexts they take three
- * times as long.
+ * The tests run the compiled simulator in a separate process, because it is three times slower in jest's module
+ * contexts.
  *
- * Seeds at which a plant is known to be caught are tried first, so that a test need not go through
- * dozens; when the code under test has changed so much that a bug is caught elsewhere, the search begins
- * at 1. `npm run sim -- --plant NAME` tells where it is caught now. Bugs that need a rare chain of events take
- * hundreds of seeds: for them that command is the test.
+ * To avoid running dozens of seeds, a test first tries those known to catch the injected bug. If the code under test
+ * has changed so much that they no longer do, the search starts at 1. `npm run sim -- --plant NAME` reports the seed
+ * that catches it now. Bugs that need a rare sequence of events take hundreds of seeds, and are tested only by that
+ * command.
  */
 import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

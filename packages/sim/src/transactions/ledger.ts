@@ -1,14 +1,14 @@
 /**
- * What is known of every transaction from outside, and the anomalies that Jepsen looks for in Kafka's:
+ * The externally observed state of every transaction, checked for the anomalies in Jepsen's Kafka tests:
  *
- *   precommitted  a record was read before its transaction was asked to commit
+ *   precommitted  a record was read before its transaction's commit was requested
  *   G1a           a record of an aborted transaction was read
- *   torn          some records of a transaction are there for readers, and some are not
- *   lost          a transaction that was committed is not there
- *   duplicate     a record is there twice
- *   G0            transactions of one producer stand in another order than they were made in
- *   G1c           a transaction began when another had been read, and stands before it in some partition
- *   late          a transaction came after its producer had been replaced
+ *   torn          only some of a transaction's records are visible to readers
+ *   lost          a committed transaction is missing
+ *   duplicate     a record appears twice
+ *   G0            one producer's transactions appear in a different order than they were executed
+ *   G1c           a transaction began after another was read, but precedes it in some partition
+ *   late          a transaction appeared after its producer had been replaced
  */
 import { Violation } from '../kernel/violation.js';
 

@@ -1,4 +1,4 @@
-/** Bugs in transactions, each of which shows as one of the anomalies of ledger.ts. */
+/** Injected bugs in transactions. Each causes one of the anomalies in ledger.ts. */
 import type { internal, v1 } from '@barnabas/protocol';
 import type { LeaderAppendResult } from '@barnabas/log';
 import {

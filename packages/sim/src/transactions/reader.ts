@@ -1,4 +1,4 @@
-/** Programs that read committed records with the real consumer: all the time, and once from the beginning to the end. */
+/** Programs that read committed records with the real consumer, both continuously and once from beginning to end. */
 import type { Consumer } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';

@@ -1,7 +1,7 @@
 /**
- * Transactions on a cluster of real controllers and brokers: writers commit, abort and die, while coordinators
- * and leaders go away and readers of committed records look on; others append on conditions (conditions/). Then all is
- * healed, everything is read, and judged by Jepsen's anomalies (ledger.ts) and by the conditions.
+ * Transactions on a cluster of real controllers and brokers. Writers commit, abort and crash while coordinators and
+ * leaders fail and consumers read committed records. Other clients make conditional appends (conditions/). After all
+ * faults are healed, everything is read and checked for Jepsen's anomalies (ledger.ts) and against the conditions.
  */
 import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';

@@ -1,4 +1,4 @@
-/** A small cluster for transactions: its faults leave them time to do something between. */
+/** A small cluster for transactions, with enough time between faults for them to make progress. */
 import { Cluster } from '../cluster/cluster.js';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';

@@ -1,6 +1,6 @@
 /**
- * A program that writes in transactions with the real producer. Some of its work fails. Now and then it dies, or is only
- * taken for dead: then it goes on beside its successor until it hears that it is fenced.
+ * A program that writes transactions with the real producer. Some of its work fails. Occasionally it crashes, or is
+ * only presumed dead and keeps running alongside its successor until it learns that it is fenced.
  */
 import type { Producer } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Judges the broker's answers to producers in the moment in which it gives them: what it says was
- * written stands where it says, below the end of what is stable, and is remembered from then on.
+ * Checks each produce response as the broker sends it. Acknowledged records must be at the reported offset and below
+ * the stable end. They are then added to the history.
  */
 import { present } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';

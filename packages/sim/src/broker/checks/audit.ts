@@ -1,6 +1,6 @@
 /**
- * At the end of a run, reads every log from its start to its end as the broker has it and compares:
- * every record that clients were told of is there, dense, once, in its producers' order, and every CRC is right.
+ * Reads each of the broker's logs in full at the end of a run. Every record reported to a client must be present
+ * exactly once and in producer order, with no offset gaps and with valid CRCs.
  */
 import { Violation } from '../../kernel/violation.js';
 import { nameOf, readBatches } from '../batches.js';

@@ -1,7 +1,7 @@
 /**
- * The records of an idempotent producer stand in the order in which it made them, without gaps: a
- * producer that gives a batch up goes on with a new producer id. After records were lost, as they may
- * be where a topic is not synced, there may be gaps.
+ * Checks that an idempotent producer's records are stored in the order produced and without gaps. (A producer that
+ * abandons a batch continues with a new producer id.) Gaps are allowed after records are lost, which can happen in a
+ * topic that is not synced.
  */
 import { Violation } from '../../kernel/violation.js';
 import { nameOf } from '../batches.js';

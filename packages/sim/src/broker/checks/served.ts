@@ -1,6 +1,6 @@
 /**
- * Judges what the broker hands to consumers in the moment in which it does: below the high
- * watermark, dense, in order, and the same as ever before.
+ * Checks records as the broker serves them to consumers. They must be below the high watermark, contiguous, in order,
+ * and identical to what was served before.
  */
 import { present } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';

@@ -1,11 +1,11 @@
 /**
- * Looks at every partition of the broker after every event, from outside:
+ * Checks the externally visible state of each of the broker's partitions after every event:
  *
- *   watermark   the high watermark never goes back within a leader epoch, not by a restart either
+ *   watermark   the high watermark never decreases within a leader epoch, even across a restart
  *   bounds      log start <= high watermark <= stable end <= log end
- *   durable     records that clients were told of are in the log, and after an open those that were synced
- *   log-start   the log start never goes back in one life, and records deleted on request stay deleted
- *   fresh       a topic that was deleted and made again is empty when its log is first opened
+ *   durable     records reported to clients are in the log; after it is reopened, the synced ones are
+ *   log-start   the log start never decreases within one process, and explicitly deleted records stay deleted
+ *   fresh       a deleted and recreated topic is empty when its log is first opened
  */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
 import type { PartitionLog } from '@barnabas/log';

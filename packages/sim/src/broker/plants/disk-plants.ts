@@ -1,4 +1,4 @@
-/** Bugs in how the log uses its disk, made by a disk that does not do as it is told. */
+/** Injected bugs in the log's use of its disk, implemented by a misbehaving disk. */
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { isDiskError } from '../../disk/disk-errors.js';
 import { completionsLost, entriesFirst, unsynced, unsyncedFiles } from '../../disk/faulty-stores.js';

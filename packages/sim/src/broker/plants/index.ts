@@ -1,4 +1,4 @@
-/** All planted bugs. */
+/** All injected bugs of the broker scenario. */
 import * as onDisk from './disk-plants.js';
 import * as inJournal from './journal-plants.js';
 import * as inLog from './log-plants.js';

@@ -1,4 +1,4 @@
-/** Bugs in the log and in how the broker uses it. */
+/** Injected bugs in the log and in the broker's use of it. */
 import type { LeaderAppendResult, PartitionLog } from '@barnabas/log';
 import { NO_PRODUCER, readBatchHeader, setProducerState } from '@barnabas/protocol';
 import { withOverrides } from '../../kernel/overrides.js';

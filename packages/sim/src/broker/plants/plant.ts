@@ -1,6 +1,6 @@
 /**
- * A planted bug: the real parts wrapped so that they misbehave as a real bug would make them. Only
- * the simulator can turn one on; each is there to prove that a checker can fail.
+ * An injected bug wraps real components so that they misbehave as they would with a real bug. Only the simulator can
+ * enable one. Each exists to prove that a checker can fail.
  */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
 import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';

@@ -1,6 +1,6 @@
 /**
- * Reads every log of every broker from where all of them have begun to the end of what is committed, when all is healed: replicas must hold
- * the same bytes, and they must be what is committed.
+ * After all faults are healed, reads every broker's logs from the first offset that all replicas have to the end of the
+ * committed records. Replicas must be byte-identical and must match what was committed.
  */
 import type { PartitionLog } from '@barnabas/log';
 import { isInternalTopic } from '@barnabas/metadata';

@@ -1,9 +1,9 @@
 /**
- *   electable   every replica that the controller could elect, which is the ISR and the eligible replicas, has
- *               everything that is committed
+ * electable   every replica that the controller could elect (the ISR and the eligible replicas) has all
+ *               committed records
  *
- * Replication rests on this rule (docs/protocols/replication.md, section 6). The check finds a bug sooner than a
- * loss does: a replica that is admitted without a record does harm only when its leader dies before it has caught up.
+ * Replication depends on this rule (docs/protocols/replication.md, section 6). The check detects a bug before data is
+ * lost: a replica admitted with a record missing causes harm only if its leader fails before it catches up.
  */
 import type { MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
 import { Violation } from '../../kernel/violation.js';

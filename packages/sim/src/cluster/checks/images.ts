@@ -1,14 +1,13 @@
 /**
  * Checks the metadata of every node.
  *
- *   images      images of one offset are equal on all nodes
- *   isr         ISR, eligible replicas and leader are among the replicas; the leader is in the ISR; no replica is in the
- *               ISR and eligible at once
- *   epochs      leader and partition epochs never fall, and the leader changes only with its epoch
- *   election    the ISR with which a leader begins has a replica that was in sync or eligible before, unless unclean
- *               elections are allowed. Checked only where an image follows directly on the last one seen: between
- *               images that are several changes apart a replica may have been admitted first, and `electable` checks
- *               admissions
+ *   images      images at the same offset are equal on all nodes
+ *   isr         the ISR, eligible replicas and leader are among the replicas; the leader is in the ISR; no replica is
+ *               both in the ISR and eligible
+ *   epochs      leader and partition epochs never decrease, and the leader changes only with its epoch
+ *   election    a new leader's ISR contains a replica that was in sync or eligible before, unless unclean elections
+ *               are allowed. Checked only for consecutive images: if images are several changes apart, a replica may
+ *               have been admitted in between, and `electable` checks admissions
  */
 import { createHash } from 'node:crypto';
 import { NO_LEADER, snapshotRecords } from '@barnabas/metadata';

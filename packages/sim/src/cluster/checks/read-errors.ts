@@ -1,6 +1,4 @@
-/**
- *   read-error   a log whose disk has failed a read is offline afterwards, so that another replica takes over
- */
+/** read-error   a log goes offline after a disk read fails, so that another replica takes over */
 import type { LogManager } from '@barnabas/log';
 import { isDiskError } from '../../disk/disk-errors.js';
 import { withOverrides } from '../../kernel/overrides.js';

@@ -1,13 +1,14 @@
 /**
- * What every replica of every broker must be like, looked at after every event.
+ * Invariants of every replica on every broker, checked after every event.
  *
- *   one-leader            a partition and leader epoch have one leader
- *   watermark             a leader's high watermark does not fall within its epoch; a follower's is not above what is committed
- *   isr                   the ISR that a leader believes in is among its replicas, and contains the leader
- *   log-start             nothing is gone at the start of a log but what a client has deleted
- *   committed             a high watermark is where a batch ends
- *   committed-prefix      below its high watermark, every replica has what is committed
- *   leader-completeness   a leader has everything that is committed
+ *   one-leader            a partition has one leader per leader epoch
+ *   watermark             a leader's high watermark never decreases within its epoch; a follower's never exceeds the
+ *                         committed offset
+ *   isr                   a leader's view of the ISR is a subset of the replicas, and contains the leader
+ *   log-start             records are missing from the start of a log only if a client deleted them
+ *   committed             a high watermark is at a batch boundary
+ *   committed-prefix      below its high watermark, every replica matches the committed records
+ *   leader-completeness   a leader has all committed records
  *   contents, no-duplicates, order    see truth/marks.ts
  */
 import type { ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';

@@ -1,4 +1,4 @@
-/** An administrator who makes the topics of the run, makes deleted ones again, and changes existing ones. */
+/** A simulated administrator that creates the run's topics, recreates deleted ones, and alters existing ones. */
 import type { DeleteRecords, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Surroundings } from '../surroundings.js';

@@ -1,4 +1,4 @@
-/** A machine with a program on it that uses the real client. It is never at fault, and dies only if it is killed. */
+/** A machine running a program that uses the real client. It has no faults of its own, and exits only if killed. */
 import { BarnabasClient } from '@barnabas/client';
 import { noMetrics } from '@barnabas/common';
 import { createConnector } from '@barnabas/rpc';

@@ -1,7 +1,6 @@
 /**
- * A program that reads every partition with the real consumer, from the beginning, and compares each
- * record with what is committed. Now and then it closes the consumer and reads on with a new one, often from an
- * earlier offset.
+ * A program that reads every partition from the beginning with the real consumer, and compares each record with the
+ * committed log. It occasionally closes the consumer and continues with a new one, often from an earlier offset.
  */
 import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * A program that produces with the real producer, and compares what it is told with what is
- * committed. A record that fails has an unknown fate; a record that is acknowledged has none.
+ * A program that writes with the real producer, and compares the results with the committed log. The outcome of a
+ * failed send is unknown, but an acknowledged record must be committed.
  */
 import type { Acks, Producer, RecordMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';

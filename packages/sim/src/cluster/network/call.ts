@@ -1,4 +1,4 @@
-/** One call over a connection, from its first parcel to the end of both ends. */
+/** One call over a connection, from its first packet until both ends have finished. */
 import { callContext, deadlinePassed, cancelledHere, notServed } from '@barnabas/rpc/transport';
 import type { OutgoingCall, Route } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';

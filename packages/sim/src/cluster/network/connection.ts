@@ -1,7 +1,7 @@
 /**
- * What TCP is between two processes: all calls of one process to one address share a connection, and
- * live and die with it. Each side finds out by itself, and in its own time, that the other is gone;
- * what is on its way meanwhile may still arrive.
+ * A simulated TCP connection between two processes. All calls from a process to one address share a connection and fail
+ * with it. Each side detects the loss of its peer independently, after its own delay. Messages in flight may still
+ * arrive in the meantime.
  */
 import type { OutgoingCall } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';

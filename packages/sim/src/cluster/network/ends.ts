@@ -1,6 +1,6 @@
 /**
- * The two ends of a call as the parts under test hold them. Messages are encoded when they are
- * written and decoded when they arrive, so neither side can touch what is the other's.
+ * The two ends of a call, as used by the components under test. Messages are encoded on write and decoded on arrival,
+ * so the two sides share no objects.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { MessageType } from '@barnabas/rpc';

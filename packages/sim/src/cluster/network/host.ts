@@ -1,4 +1,4 @@
-/** A machine as the network knows it: a name, whether it has power, and the process that listens there. */
+/** A host on the network: its name, its power state, and the process that listens on it. */
 import type { Listener } from './call.js';
 
 export class Host {

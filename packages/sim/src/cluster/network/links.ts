@@ -1,6 +1,6 @@
 /**
- * The ways between hosts, each direction for itself: how long a message takes, and whether it gets
- * through at all. What is sent over a way that is cut waits, as TCP would send it again.
+ * The links between hosts, with a separate latency and reachability for each direction. Messages sent over a cut link
+ * are held, because TCP would retransmit them.
  */
 import type { Dice } from '../../kernel/dice.js';
 

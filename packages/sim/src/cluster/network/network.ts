@@ -1,9 +1,8 @@
 /**
- * The network of a simulated cluster: an implementation of the transport of @barnabas/rpc in virtual
- * time. Streams are whole and ordered until they break; a way that is cut holds up what is sent over
- * it, until both sides have given the connection up for dead.
+ * The network of a simulated cluster, which implements the @barnabas/rpc transport in virtual time. Streams are
+ * lossless and ordered until they break. A cut link holds messages until both sides consider the connection dead.
  *
- * Owns hosts, connections and the ways between them. What goes wrong is for the nemesis to choose.
+ * Owns the hosts, connections and links. The nemesis chooses the faults.
  */
 import { present } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';

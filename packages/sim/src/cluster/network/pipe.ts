@@ -1,8 +1,8 @@
 /**
- * One direction of one call: parcels on their way, delivered in order, each in an event of its own,
- * none while the reader is paused or the way is cut.
+ * One direction of one call. In-flight packets are delivered in order, each in its own event. Delivery stops while the
+ * reader is paused or the link is cut.
  *
- * Invariant: a parcel is handed over only when the one before it has been taken.
+ * Invariant: a packet is delivered only after the previous one has been consumed.
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Dice } from '../../kernel/dice.js';

@@ -1,4 +1,7 @@
-/** A machine with a broker: the real role on a simulated disk, with logs that tell the truth keeper what is done to them. */
+/**
+ * A broker machine: the real role on a simulated disk, with logs that report their operations to the ground truth
+ * model.
+ */
 import { createBroker } from '@barnabas/broker';
 import type { ReplicaNode } from '@barnabas/broker/parts';
 import { openLogManager } from '@barnabas/log';

@@ -1,6 +1,6 @@
 /**
- * The clock of a machine: it runs fast or slow, and is set right, or wrong, in steps. Only the time of day
- * steps; what processes measure time-outs with goes on at its own rate. It outlives the processes.
+ * A machine's clock, which runs fast or slow and can be stepped to a correct or incorrect time. Only the wall clock
+ * steps; the monotonic clock used for timeouts continues at its own rate. The clock survives process restarts.
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { Scheduler, Scope } from '../../kernel/scheduler.js';

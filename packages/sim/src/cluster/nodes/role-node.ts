@@ -1,6 +1,6 @@
 /**
- * A machine that runs one role, over its lives: the disk and the name in the network stay, processes
- * come and go. What a composition root does, and no more: serve, start, watch `failed`, stop.
+ * A machine that runs one role. Its disk and host name persist across process restarts. It does only the work of a
+ * composition root: serve, start, watch `failed`, and stop.
  */
 import { noMetrics } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';

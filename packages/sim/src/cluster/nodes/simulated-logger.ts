@@ -1,4 +1,4 @@
-/** Where the log lines of a simulated process go: into the trace. Whatever has no name there is a fault. */
+/** Writes the log lines of a simulated process to the trace. An unexpected error in the log counts as a failure. */
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';

@@ -1,4 +1,4 @@
-/** Applies a planted bug of a leader again in each leader epoch. */
+/** Reapplies a leader's injected bug in each leader epoch. */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
 
 type Leading = NonNullable<ReplicaPartition['leading']>;

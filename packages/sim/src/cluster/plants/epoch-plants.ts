@@ -1,4 +1,4 @@
-/** Bugs in who listens to words of an earlier epoch, or of an earlier life: on brokers and on controllers. */
+/** Injected bugs that make brokers and controllers accept messages from a stale epoch or an earlier incarnation. */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Bugs that show only when disks fill up or rot, clocks are set, or clients delete records. */
+/** Injected bugs that appear only with full or corrupt disks, clock steps, or record deletion by clients. */
 import type { Timer } from '@barnabas/common';
 import type { internal } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';

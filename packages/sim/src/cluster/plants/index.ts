@@ -1,4 +1,4 @@
-/** All planted bugs of a cluster. */
+/** All injected bugs of the cluster scenario. */
 import * as inDisks from './disk-plants.js';
 import * as inFaults from './fault-plants.js';
 import * as inEpochs from './epoch-plants.js';

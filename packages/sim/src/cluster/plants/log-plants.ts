@@ -1,4 +1,4 @@
-/** Bugs in how brokers use their disks and logs. */
+/** Injected bugs in the brokers' use of their disks and logs. */
 import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
 import { NO_PRODUCER, readBatchHeader, setProducerState } from '@barnabas/protocol';
 import { unsynced } from '../../disk/faulty-stores.js';

@@ -1,4 +1,4 @@
-/** Bugs in what one node makes of what another says, made by changing the message as it arrives. */
+/** Injected bugs in the handling of messages between nodes, implemented by altering a message on arrival. */
 import type { internal } from '@barnabas/protocol';
 import { LOSS } from './log-plants.js';
 import type { ClusterPlant } from './plant.js';

@@ -1,6 +1,6 @@
 /**
- * A planted bug: the real roles in surroundings that make them misbehave as a real bug would. Only
- * the simulator can turn one on; each is there to prove that a checker can fail.
+ * An injected bug runs the real roles in an environment that makes them misbehave as they would with a real bug. Only
+ * the simulator can enable one. Each exists to prove that a checker can fail.
  */
 import type { GroupCoordinatorOptions, ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';
 import type { Clock, Timers } from '@barnabas/common';

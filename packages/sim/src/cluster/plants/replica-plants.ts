@@ -1,4 +1,4 @@
-/** Bugs in what a broker decides about the replicas that it leads or follows. */
+/** Injected bugs in a broker's leader and follower logic. */
 import { eachEpoch } from './each-epoch.js';
 import { LOSS } from './log-plants.js';
 import type { ClusterPlant } from './plant.js';

@@ -1,11 +1,10 @@
 /**
- * Who made a committed record, and what its producer may expect: `<session>/<topic-partition>/<number>`, with an
- * `i` before the session of an idempotent producer.
+ * Record markers, which identify a committed record's producer and the guarantees that apply. The format is
+ * `<session>/<topic-partition>/<number>`, with an `i` before the session of an idempotent producer.
  *
- *   no-duplicates   a record of an idempotent producer stands once
- *   order           a session's records stand in the order in which they were made; those of a producer
- *                   that is not idempotent may stand again
- *   contents        a record stands where it was sent
+ *   no-duplicates   an idempotent producer's record appears once
+ *   order           a session's records appear in the order produced; those of a non-idempotent producer may repeat
+ *   contents        a record is in the partition that it was sent to
  */
 import { Violation } from '../../kernel/violation.js';
 import type { ShadowBatch } from './replica-log.js';

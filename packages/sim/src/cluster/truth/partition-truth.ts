@@ -1,7 +1,7 @@
 /**
- * What is committed of one partition: what some leader's high watermark has covered. From then on it
- * must stay true of every leader, every replica below its high watermark, and everything that clients
- * are told. Crashes and elections included; unless this partition has been promised less.
+ * The committed records of one partition: everything that any leader's high watermark has covered. Every leader, every
+ * replica below its high watermark, and every response to a client must agree with them from then on. This holds across
+ * crashes and elections, unless the partition has weaker guarantees.
  */
 import { firstNotBefore } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';

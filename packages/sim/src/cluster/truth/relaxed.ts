@@ -1,14 +1,14 @@
 /**
- * Knows which brokers may lead without committed records, in a topic that is not synced with every write.
+ * Tracks which brokers may become leader with committed records missing, in a topic that is not synced on every write.
  *
- * The controller cannot tell whether a broker that was not stopped in good order has lost anything. When the
- * broker registers again, the controller takes it out of ISR and eligible replicas as long as another broker
- * is in them; the last one stays, and leads again with whatever its disk has. So a loss is excused in exactly
- * this broker: one that had the record, whose machine lost its power, and that was the only one in ISR and
- * eligible replicas when it registered again. Other brokers, whose processes died and whose machines did not,
- * may still hold the record: that makes no difference (docs/protocols/replication.md, section 6).
+ * The controller cannot know whether a broker lost data in an unclean shutdown. When the broker registers again, the
+ * controller removes it from the ISR and the eligible replicas, provided that another broker remains in them. The last
+ * one stays, and leads again with whatever is on its disk. A loss is therefore permitted only for a broker that had the
+ * record, lost power, and was the only one in the ISR and eligible replicas when it registered again. This applies even
+ * if the record survives on other brokers whose processes crashed without a power loss (docs/protocols/replication.md,
+ * section 6).
  *
- * Does not own: which records a power loss has taken, which the replica's shadow knows (replica-log.ts).
+ * The replica's shadow copy (replica-log.ts) tracks which records a power loss removed.
  */
 import type { MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
 

@@ -1,6 +1,6 @@
 /**
- * The simulator's own copy of one replica's log, made from the calls of the log, so that a check need not read
- * the disk. The copy outlives the broker's processes: the next open of the log says where the log ended.
+ * The simulator's shadow copy of a replica's log, built from the calls to the log so that checks need not read the
+ * disk. The copy survives broker restarts, and learns the log's end offset when the log is reopened.
  */
 import { firstNotBefore } from '@barnabas/common';
 import { decodeRecords, splitBatches } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** All that is known of all partitions and of each replica's log, from outside. */
+/** The ground truth: the externally observed state of all partitions and of each replica's log. */
 import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
 import { isInternalTopic } from '@barnabas/metadata';
 import { withOverrides } from '../../kernel/overrides.js';

@@ -1,4 +1,7 @@
-/** A member that is an application of the real consumer: one loop over records, commits by itself or now and then. */
+/**
+ * A member that uses the real consumer as an application would: one loop over the records, with automatic or occasional
+ * manual commits.
+ */
 import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { nameOf } from '../truth/ledger.js';

@@ -1,7 +1,7 @@
 /**
- * A member that is made of a Membership and a FetchSession, as the node behind a Subscribe stream is:
- * processes what it reads at once, commits now and then, and gives up what is revoked when it has
- * committed it, if it is not too busy.
+ * A member built from a Membership and a FetchSession, like the server side of a Subscribe stream. It processes records
+ * immediately and commits occasionally. Unless it is too busy, it releases revoked partitions once it has committed
+ * them.
  */
 import { FetchSession, GroupCalls, Membership } from '@barnabas/client/internals';
 import type { FetchedOffset, GroupTopicPartition, OffsetOfMember } from '@barnabas/client';

@@ -1,7 +1,7 @@
 /**
- * A member written by hand that lies: about what it owns, about its epoch; commits what it does not own, and
- * commits late. What it commits never lies above what the group has committed, so that a lie that happens to be
- * allowed costs the group no record.
+ * A misbehaving member that implements the protocol directly. It misreports its partitions and its epoch, commits
+ * partitions that it does not own, and commits late. Its commits never exceed the group's committed offset, so one that
+ * happens to be accepted cannot make the group skip a record.
  */
 import { GroupCalls } from '@barnabas/client/internals';
 import { partitionKey } from '@barnabas/broker/parts';

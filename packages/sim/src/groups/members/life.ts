@@ -1,4 +1,4 @@
-/** One life of a member: a process that joins its group and reads what it is given. */
+/** One incarnation of a member: a process that joins its group and reads its assigned partitions. */
 import type { ClientProcess } from '../../cluster/clients/client-process.js';
 import type { MemberPlan } from '../plan.js';
 import type { GroupsWorld } from '../world.js';

@@ -1,6 +1,6 @@
 /**
- * A member's machine over its lives: processes come, play tricks or have them played on them, and go. When
- * all is healed it has one process, in good health, that subscribes to everything.
+ * A member's machine, on which successive processes start, misbehave or suffer faults, and exit. After all faults are
+ * healed, it runs one healthy process that subscribes to all topics.
  */
 import { unreachable } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Finds the topic id of a partition that a member was given: applications are told topic names, and a topic may have
- * been deleted and made again under its name.
+ * Finds the topic id of a partition assigned to a member. Applications see only topic names, and a topic may have been
+ * deleted and recreated with the same name.
  */
 import { parsePartitionKey } from '@barnabas/broker/parts';
 import type { TopicPartition } from '@barnabas/client';

@@ -1,6 +1,6 @@
 /**
- * A thin client: one Subscribe stream at some broker, which is the member. Acknowledges what it has
- * processed, lets go when told, and resumes at another broker when its stream breaks.
+ * A thin client with one Subscribe stream to a broker, which acts as the group member. It acknowledges processed
+ * records, releases partitions on request, and resumes on another broker if its stream breaks.
  */
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';

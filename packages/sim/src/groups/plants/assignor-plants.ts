@@ -1,4 +1,4 @@
-/** Bugs in how targets are made. */
+/** Injected bugs in the computation of target assignments. */
 import type { Assignor, GroupCoordinatorOptions } from '@barnabas/broker/parts';
 import type { GroupPlant } from './plant.js';
 

@@ -1,4 +1,4 @@
-/** All planted bugs of groups. */
+/** All injected bugs of the groups scenario. */
 import * as ofAssignors from './assignor-plants.js';
 import { answerAfterLosingTheLead, answerBeforeCommitted, loadPartOfTheLog } from './log-plants.js';
 import * as ofMembers from './member-plants.js';

@@ -1,4 +1,4 @@
-/** Bugs in what a coordinator makes of its log, and of losing it. */
+/** Injected bugs in a coordinator's handling of its log, and of losing that log. */
 import type { GroupCoordinatorOptions, GroupLog } from '@barnabas/broker/parts';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { GroupPlant } from './plant.js';

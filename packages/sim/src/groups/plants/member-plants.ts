@@ -1,4 +1,4 @@
-/** Bugs on the member's side. */
+/** Injected bugs in group members. */
 import { errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { GroupPlant } from './plant.js';

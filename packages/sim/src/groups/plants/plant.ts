@@ -1,4 +1,4 @@
-/** A planted bug in groups: see cluster/plants/plant.ts. */
+/** An injected bug of the groups scenario. See cluster/plants/plant.ts. */
 import type { GroupShard } from '@barnabas/broker/parts';
 import type { MembershipOptions } from '@barnabas/client/internals';
 import type { ClusterPlant, PlantSite } from '../../cluster/plants/plant.js';

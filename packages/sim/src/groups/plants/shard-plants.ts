@@ -1,4 +1,4 @@
-/** Bugs in what a coordinator decides. */
+/** Injected bugs in a coordinator's decisions. */
 import { emptyGroup, partitionKey } from '@barnabas/broker/parts';
 import type { CommitRequest, GroupShard, HeartbeatRequest } from '@barnabas/broker/parts';
 import type { GroupPlant } from './plant.js';

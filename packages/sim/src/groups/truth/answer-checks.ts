@@ -1,13 +1,13 @@
 /**
- * Checks every answer of a coordinator as it arrives: what it says must have been true, and committed, at some
- * moment between the arrival of the question and now.
+ * Checks every coordinator response on arrival. It must match a state that was committed and current at some point
+ * between the arrival of the request and now.
  *
- *   told            a heartbeat's epoch, and what it says that the member owns, at that version
- *   committed       a commit that was acknowledged: its offset
- *   fenced-commit   a member whose commit was acknowledged owned the partition in that incarnation; or the group was
+ *   told            a heartbeat's epoch, and the member's assignment at that version
+ *   committed       the offset of an acknowledged commit
+ *   fenced-commit   a member whose commit was acknowledged owned the partition in that incarnation, or the group was
  *                   empty
- *   fetched         a fetched offset, and that the caller was a member then
- *   fenced          a member that was told three times that its life is over has ended it
+ *   fetched         a fetched offset, and that the caller was a member at the time
+ *   fenced          a member that was notified three times that it is fenced has ended its incarnation
  */
 import { partitionKey } from '@barnabas/broker/parts';
 import type { GroupImage } from '@barnabas/broker/parts';

@@ -1,10 +1,9 @@
 /**
- * What is committed of groups, from outside: every state that the committed records of __consumer_offsets
- * have made of a group, in order. Every answer to a client must agree with a state that was in force between
- * the question and the answer.
+ * The committed history of groups: the sequence of states produced by the committed records of __consumer_offsets.
+ * Every response to a client must match a state that was current between the request and the response.
  *
- * Time is counted in committed batches. The states are images of the coordinator's own making (one record
- * makes the same of a group everywhere); what is judged is who says what of them, and when.
+ * Time is measured in committed batches. The states are built by the coordinator's own code, since a record has the
+ * same effect on a group everywhere. The checks cover who reports what about these states, and when.
  */
 import { decodeBatches, emptyGroup, replayInto } from '@barnabas/broker/parts';
 import type { GroupImage, GroupRecord } from '@barnabas/broker/parts';

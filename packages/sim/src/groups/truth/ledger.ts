@@ -1,14 +1,14 @@
 /**
- * Which partitions each member works on, as members are told and as their applications do, and which records were
- * delivered to each group. Members that lie on purpose are left out; a member that resumes somewhere else has an entry
- * for each place.
+ * Tracks the partitions that each member is assigned and that its application actually processes, and the records
+ * delivered to each group. Deliberately misbehaving members are excluded. A member that resumes elsewhere has an entry
+ * for each location.
  *
- *   one-owner   a partition is worked on by only one member that is still in the group. A removed member that works on
- *               without knowing of its removal is harmless: its commits are refused
- *   told-twice  a member is not given a partition that it has
- *   begun       a member that has just joined works on no partition
- *   start       reading begins at the committed offset, or at the log's start where there is none
- *   read        records are what is committed, none is skipped, none comes twice in one stretch
+ *   one-owner   only one current member of the group processes a partition. A removed member that continues unaware
+ *               is harmless, because its commits are rejected
+ *   told-twice  a member is not assigned a partition that it already has
+ *   begun       a member that has just joined processes no partition
+ *   start       reading starts at the committed offset, or at the log start if there is none
+ *   read        records match the committed log, with none skipped or repeated within one continuous read
  */
 import type { GroupImage } from '@barnabas/broker/parts';
 import { partitionKey } from '@barnabas/broker/parts';

@@ -1,12 +1,12 @@
 /**
- * Checks every committed record against the state before it.
+ * Checks every committed record against the preceding state.
  *
- *   epochs        epochs of groups and targets grow; those of a member too, within an incarnation
- *   offsets-back  a committed offset falls only if a client has asked for a reset, or for a commit that goes back. Each
- *                 such step is counted, so that a commit which was asked for before it is not applied after it
- *   sound         G1 to G5 of the protocol, behind every record
- *   balanced      a new target of the uniform assignor is balanced within one where all subscribe alike
- *   sticky        of what a member had before it keeps as much as balance leaves it
+ *   epochs        group and target epochs increase, as do a member's epochs within an incarnation
+ *   offsets-back  a committed offset decreases only if a client requested a reset or a backward commit. Each such
+ *                 rewind is counted, so that a commit requested before it is not applied after it
+ *   sound         G1 to G5 of the protocol hold after every record
+ *   balanced      with identical subscriptions, a new target of the uniform assignor is balanced to within one
+ *   sticky        a member keeps as much of its previous assignment as balance allows
  */
 import { checkGroup, partitionKey, targetOf } from '@barnabas/broker/parts';
 import type { GroupImage, GroupRecord, MemberImage } from '@barnabas/broker/parts';

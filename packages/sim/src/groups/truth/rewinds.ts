@@ -1,4 +1,4 @@
-/** Commits that may lower a committed offset, because a client has asked for that: members that go back, and resets. */
+/** Commits that may lower a committed offset at a client's request: members that seek back, and offset resets. */
 export interface Commit {
   readonly rewinds: number;
   readonly offset: number;

@@ -1,10 +1,10 @@
 /**
- * Checks elections by the messages between the nodes and by their status.
+ * Checks elections, using the nodes' messages and status.
  *
  *   one-leader   a term has one leader
- *   votes        a node gives one vote in a term, over crashes too
- *   terms        a node's messages are never of an earlier term than its messages before, over crashes too
- *   pre-vote     a node stands for a term only when a majority has granted it pre-votes for that very term, and
+ *   votes        a node casts one vote per term, even across crashes
+ *   terms        the term in a node's messages never decreases, even across crashes
+ *   pre-vote     a node becomes a candidate for a term only after a majority grants it pre-votes for that term, and
  *                a node that is at or past that term grants none
  */
 import type { PeerMessage } from '@barnabas/raft';

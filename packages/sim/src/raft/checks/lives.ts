@@ -1,9 +1,9 @@
 /**
- * What a node shows of itself between its start and its end, looked at after every event.
+ * Checks the state that a node reports during one process lifetime, after every event.
  *
- *   terms     its term never falls
- *   commits   what it takes for committed never shrinks, and it has all of it in its log; what it has
- *             applied never shrinks, and all of it is committed
+ *   terms     its term never decreases
+ *   commits   its commit index never decreases, and its log contains all committed entries; its applied index never
+ *             decreases, and all applied entries are committed
  */
 import type { RaftStatus } from '@barnabas/raft';
 import { Violation } from '../../kernel/violation.js';

@@ -1,11 +1,11 @@
 /**
- * Checks the logs by the entries that leaders send and state machines are given, and by the answers to clients.
+ * Checks the logs, using the entries that leaders send and state machines apply, and the responses to clients.
  *
- *   log-matching          an entry, named by index and term, has one content and one predecessor
- *   state-machine         all state machines see the same entries in the same order, over crashes too
- *   leader-completeness   a leader has everything that was committed in earlier terms
- *   acknowledged          an acknowledged entry stands at the index that the client was told
- *   read-barrier          a read sees everything that was acknowledged, or read, before it was asked for
+ *   log-matching          an entry, identified by index and term, always has the same content and predecessor
+ *   state-machine         all state machines see the same entries in the same order, even across crashes
+ *   leader-completeness   a leader has all entries committed in earlier terms
+ *   acknowledged          an acknowledged entry is at the index returned to the client
+ *   read-barrier          a read sees everything that was acknowledged or read before it was issued
  */
 import type { Committed, PeerMessage } from '@barnabas/raft';
 import { Violation } from '../../kernel/violation.js';

@@ -1,4 +1,4 @@
-/** Bugs of the disk, and of the code that writes to it. */
+/** Injected bugs in the disk and in the code that writes to it. */
 import { completionsLost, unsynced } from '../../disk/faulty-stores.js';
 import { FORGETFUL } from './plant.js';
 import type { QuorumPlant } from './plant.js';

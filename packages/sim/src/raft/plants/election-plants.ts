@@ -1,4 +1,4 @@
-/** Bugs of elections. */
+/** Injected bugs in elections. */
 import { Rules } from '@barnabas/raft/core';
 import type { Elector, PreVote } from '@barnabas/raft/core';
 import type { QuorumPlant } from './plant.js';

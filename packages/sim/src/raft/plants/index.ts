@@ -1,4 +1,4 @@
-/** All planted bugs of a quorum. */
+/** All injected bugs of the Raft scenario. */
 import * as onDisk from './disk-plants.js';
 import * as inElections from './election-plants.js';
 import * as inLogs from './log-plants.js';

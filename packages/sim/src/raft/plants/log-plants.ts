@@ -1,4 +1,4 @@
-/** Bugs of replication, commit and snapshots. */
+/** Injected bugs in replication, commits and snapshots. */
 import type { PeerMessage, StoredSnapshot } from '@barnabas/raft';
 import { Rules } from '@barnabas/raft/core';
 import type { RaftLog, Voters } from '@barnabas/raft/core';

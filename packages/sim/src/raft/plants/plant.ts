@@ -1,7 +1,6 @@
 /**
- * A planted bug of a quorum: its real nodes with a disk, a network, a state machine or a surface that
- * misbehaves as a real bug would make it. Only the simulator can turn one on; each is there to prove
- * that a check can fail.
+ * An injected bug runs the quorum's real nodes with a disk, network, state machine or API that misbehaves as it would
+ * with a real bug. Only the simulator can enable one. Each exists to prove that a check can fail.
  */
 import type { Rules } from '@barnabas/raft/core';
 import type { PeerMessage, RaftNode, RaftStatus, StateMachine } from '@barnabas/raft';

@@ -1,4 +1,4 @@
-/** Bugs of reads. */
+/** Injected bugs in reads. */
 import { withOverrides } from '../../kernel/overrides.js';
 import type { QuorumPlant } from './plant.js';
 

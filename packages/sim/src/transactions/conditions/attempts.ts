@@ -1,11 +1,11 @@
 /**
- * Appends on a condition as the clients that made them know them, and what must hold for those that stand in the log,
- * whatever the client was told:
+ * Conditional appends as seen by their clients, and the rules for those that are in the log, regardless of the response
+ * that the client received:
  *
- *   end-condition   a record stands at the end offset that it was appended on
- *   key-condition   the last record of its key before it stands where it was expected
- *   conflict        APPEND_CONFLICT names another offset than the expected one, and nothing of that append is there
- *   key-history     the history of a key has all records of the key, in order, and no others
+ *   end-condition   a record is at the end offset that its append expected
+ *   key-condition   the previous record with the same key is at the expected offset
+ *   conflict        APPEND_CONFLICT reports an offset other than the expected one, and none of that append is stored
+ *   key-history     a key's history has all records of that key, in order, and no others
  */
 import { Violation } from '../../kernel/violation.js';
 import type { Place } from '../ledger.js';

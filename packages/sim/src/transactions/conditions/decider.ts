@@ -1,6 +1,6 @@
 /**
- * A program that decides by what it knows of a partition or a key, and appends on the condition that nothing came since.
- * Others decide about the same keys. Now and then it reads the history of a key.
+ * A program that makes a decision from its view of a partition or key, and appends on the condition that nothing has
+ * been written since. Other programs compete for the same keys. It occasionally reads a key's history.
  */
 import type { Producer } from '@barnabas/client';
 import { BarnabasError, conflictOf } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Bugs in appends on a condition and in the index of keys, each of which shows as a broken rule of attempts.ts. */
+/** Injected bugs in conditional appends and in the key index. Each violates a rule in attempts.ts. */
 import type { AppendCondition } from '@barnabas/log';
 import { refusal } from '@barnabas/protocol';
 import { wrapEachLog } from '../../cluster/plants/log-plants.js';
