@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The program's entry. CommonJS on purpose: libuv sizes its thread pool at its first use, and
- * loading an ES module uses it, so that by then it is too late to ask for more threads.
+ * The program's entry point. It is deliberately CommonJS: libuv sizes its thread pool on first use, and loading an ES
+ * module uses the pool, after which its size can no longer be increased.
  */
 import { setFlagsFromString } from 'node:v8';
 import { HEAP_GROWTH_FLAG, THREAD_POOL_SIZE } from '@barnabas/node/runtime-tuning';

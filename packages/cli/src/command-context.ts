@@ -1,4 +1,4 @@
-/** What every command gets: its terminal, the global options, and a client when it asks for one. */
+/** The context passed to every command: the terminal, the global options, and a client that is created on demand. */
 import type { ClientOptions, BarnabasClient } from '@barnabas/client';
 import type { ByteOutput } from './terminal/byte-output.js';
 import type { Terminal } from './terminal/terminal.js';

@@ -1,4 +1,4 @@
-/** Loads the client package; apart, so that commands without a client do not wait for it. */
+/** Loads the client package. It is a separate module so that commands that need no client do not pay the load time. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Connect } from './command-context.js';
 

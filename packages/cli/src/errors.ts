@@ -1,6 +1,6 @@
 /**
- * From whatever a command failed with to what its user reads: one line that says what is wrong and
- * what to do, with the typed code, and an exit code. No stack traces, unless BARNABAS_DEBUG is set.
+ * Converts any command failure to an exit status and a one-line message with the problem, the remedy and the error
+ * code. Stack traces are printed only if BARNABAS_DEBUG is set.
  */
 import { CliError, EXIT_FAILED, EXIT_USAGE } from '@barnabas/common/exit';
 import type { BarnabasError, ErrorName } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Helps operators who type as for Kafka's tools: takes their options that name the cluster, and tells which command
- * does what an unknown one was to do.
+ * Helps operators who are used to Kafka's tools: accepts their options for specifying the cluster, and suggests the
+ * equivalent command for an unknown one.
  */
 import { Option } from 'commander';
 import type { Command } from 'commander';

@@ -1,6 +1,6 @@
 /**
- * Apache Kafka's command line tools, and the commands that do their jobs here. Plain data without imports: the help and
- * the errors of every command use it.
+ * Maps Apache Kafka's command-line tools to the equivalent Barnabas commands. This is plain data without imports,
+ * because the help and error messages of every command use it.
  */
 export interface KafkaTool {
   /** Without `.sh`. */

@@ -1,9 +1,9 @@
 /**
- * The barnabas command: parses the arguments, runs the command, and turns whatever happened into an
- * exit code and at most one line on standard error.
+ * The barnabas command: parses the arguments, runs the command, and converts the outcome to an exit status and at most
+ * one line on standard error.
  *
- *   0  the command did what it was asked     2  the arguments were not understood
- *   1  it failed                           130  it was interrupted before it was done
+ *   0  success       2  invalid arguments
+ *   1  failure     130  interrupted before completion
  */
 import { CommanderError } from 'commander';
 import type { Command } from 'commander';

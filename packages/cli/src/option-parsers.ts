@@ -1,4 +1,4 @@
-/** Readers of option values for commander. Each refuses what it does not take and says what it does. */
+/** Commander parsers for option values. Each rejects an invalid value with a message that says what it accepts. */
 import { existsSync } from 'node:fs';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';

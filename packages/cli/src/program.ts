@@ -1,6 +1,6 @@
 /**
- * The command line as commander sees it: names, options and help. What a command does is in
- * actions/ and is loaded only when it runs, so that help and errors are immediate.
+ * The commander definition of the command line: commands, options and help. The implementations are in actions/ and are
+ * loaded only when a command runs, so that help and usage errors appear immediately.
  */
 import { Command, Option } from 'commander';
 import { addApplyCommands } from './commands/apply.js';

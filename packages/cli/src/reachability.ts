@@ -1,6 +1,6 @@
 /**
- * Whether a node answers where a command wants to go. A client waits for a cluster that is down, for minutes if need
- * be; a person at a command line wants to know at once.
+ * Checks whether a node responds at the address that a command will use. A client waits for an unavailable cluster, for
+ * minutes if necessary, but a command-line user needs an immediate error.
  */
 import { connect } from 'node:http2';
 import type { ClientHttp2Session } from 'node:http2';

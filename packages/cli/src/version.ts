@@ -1,4 +1,4 @@
-/** The version of this program, as its package says. */
+/** The program's version, read from its package. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 

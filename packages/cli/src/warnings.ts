@@ -1,4 +1,4 @@
-/** What the client warns of, as lines for the person who runs a command: why nothing comes just now, and what to do. */
+/** Prints client warnings for the user of a command: why no data is currently arriving, and what to do about it. */
 import { lineLogger } from '@barnabas/client';
 import { noMetrics } from '@barnabas/common';
 import { systemClock, systemRandom, systemTimers } from '@barnabas/common/node';

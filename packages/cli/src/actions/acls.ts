@@ -1,4 +1,4 @@
-/** `barnabas acls …`: access rules, with the options of kafka-acls where they mean the same. */
+/** `barnabas acls …`: manages ACLs. Options have the same names as in kafka-acls where the meaning is the same. */
 import { parseRule, ruleKey } from '@barnabas/broker';
 import type { AccessRule } from '@barnabas/broker';
 import type { BarnabasClient } from '@barnabas/client';

@@ -1,4 +1,4 @@
-/** `barnabas apply` and `barnabas diff`: what @barnabas/state finds and does, for people and as JSON. */
+/** `barnabas apply` and `barnabas diff`: prints the plans and results of @barnabas/state as text or JSON. */
 import { applyDeclared, readDocuments } from '@barnabas/state';
 import type { ApplyOptions, Outcome, ReadDocuments } from '@barnabas/state';
 import type { Action, CommandContext } from '../command-context.js';

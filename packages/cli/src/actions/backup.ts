@@ -1,9 +1,10 @@
 /**
- * `barnabas backup create|restore`: a copy of a running cluster in a directory, and a new cluster from it, with records at
- * their offsets. A node behind the directory mirrors the cluster, and is mirrored by the new one (backup/backup-node.ts).
+ * `barnabas backup create|restore`: copies a running cluster to a directory, and restores that copy to a new cluster,
+ * preserving record offsets. A node that runs on the directory mirrors the source cluster, and is in turn mirrored by
+ * the new cluster (backup/backup-node.ts).
  *
- * The copy is consistent: positions of groups are read first, then the ends of all partitions; the copy has everything
- * below those ends, so each group goes on with the record after its last.
+ * The backup is consistent. Group offsets are read first, then the end offsets of all partitions. The backup contains
+ * everything below those end offsets, so each group resumes with the record after the last one it consumed.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** `barnabas bench …`: measures, and prints a table or one JSON object. */
+/** `barnabas bench …`: runs a benchmark and prints the results as a table or a single JSON object. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { measureConsume, measureGroupConsume } from '../bench/consume.js';

@@ -1,4 +1,4 @@
-/** `barnabas brokers decommission|unregister`. List: cluster.ts. */
+/** `barnabas brokers decommission|unregister`. `brokers list` is in cluster.ts. */
 import type { Admin, Decommission } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';

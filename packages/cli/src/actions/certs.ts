@@ -1,6 +1,6 @@
 /**
- * `barnabas certs dev`: an authority and what it signs, for trials and tests. Run again it keeps the authority, so that
- * who trusts it goes on doing so, and renews the rest: running nodes take the new files up.
+ * `barnabas certs dev`: creates a CA and certificates for development and testing. A later run keeps the CA, so that
+ * existing trust stores remain valid, and renews the other certificates. Running nodes reload the new files.
  */
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** `barnabas cluster health`: one verdict, with an exit code. */
+/** `barnabas cluster health`: reports the overall health of the cluster, and sets the exit status accordingly. */
 import type { Action } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { clusterFacts } from '../health/facts.js';

@@ -1,4 +1,4 @@
-/** `barnabas completion SHELL`, and what the shells ask for while a command is typed. */
+/** `barnabas completion SHELL`, and the handler for the completion requests that shells make while the user types. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Command } from 'commander';
 import { listUserTopics } from '@barnabas/client/internals';

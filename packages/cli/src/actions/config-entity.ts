@@ -1,4 +1,4 @@
-/** Whose configuration `barnabas configs` is about, from its options or from those of Kafka's kafka-configs. */
+/** Determines the entity that `barnabas configs` operates on, from its own options or those of kafka-configs. */
 import type { ClientQuotaFilter, ConfigResource, QuotaEntity } from '@barnabas/client';
 import { UsageError } from '../errors.js';
 

@@ -1,4 +1,4 @@
-/** `barnabas connect start`: runs a Connect worker until it is told to stop. */
+/** `barnabas connect start`: runs a Connect worker until shutdown is requested. */
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { ConnectWorker } from '@barnabas/connect';
 import type { Action } from '../command-context.js';

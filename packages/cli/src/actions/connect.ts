@@ -1,4 +1,4 @@
-/** `barnabas connect …`: what a worker is asked by REST, and its answers as tables or JSON. */
+/** `barnabas connect …`: calls a worker's REST API and prints the responses as tables or JSON. */
 import { statSync } from 'node:fs';
 import type { NewConnector } from '@barnabas/connect/keys';
 import { parseJsonExactly, stringifyJson } from '@barnabas/protocol';

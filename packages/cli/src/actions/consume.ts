@@ -1,6 +1,6 @@
 /**
- * `barnabas consume TOPIC`: prints records until told to stop: by a count, by silence, by the end of
- * what is there, by a reader that goes away, or by Ctrl-C, which is told by the exit code.
+ * `barnabas consume TOPIC`: prints records until it reaches a record limit, an idle timeout or the end of the topic,
+ * standard output is closed, or the user presses Ctrl-C. The exit status indicates an interruption by Ctrl-C.
  */
 import type {
   BarnabasClient,

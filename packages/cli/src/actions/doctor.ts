@@ -1,4 +1,6 @@
-/** `barnabas doctor`: looks at the cluster, its configuration, the way to it and this machine, and says what is wrong. */
+/**
+ * `barnabas doctor`: checks the cluster, its configuration, connectivity and the local machine, and reports problems.
+ */
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { judgeConfiguration } from '../health/configuration.js';

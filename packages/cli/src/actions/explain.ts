@@ -1,4 +1,4 @@
-/** `barnabas explain`: finds what is asked for in the reference, and prints it. */
+/** `barnabas explain`: searches the reference and prints the matching entries. */
 import { nearNames, otherNameOf, whyNotHere } from '@barnabas/common/config';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';

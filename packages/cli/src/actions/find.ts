@@ -1,4 +1,4 @@
-/** `barnabas find`: the records of a topic that contain a text. */
+/** `barnabas find`: searches a topic for records that contain a string. */
 import type { Action } from '../command-context.js';
 import type { DecodedRecords } from '../consume/decoded-records.js';
 import { recordOutput } from '../consume/record-output.js';

@@ -1,7 +1,7 @@
 /**
- * The configuration of groups under Kafka's keys, and keys of our own for what Kafka does not have. What begins with
- * `consumer.` or `streams.` is for groups of that kind, all else for share groups, where it counts before what consumers
- * ask for.
+ * Group configuration. It uses Kafka's keys, plus Barnabas keys for features that Kafka lacks. Keys that start with
+ * `consumer.` or `streams.` apply to groups of that type. All other keys apply to share groups, where they override the
+ * values that consumers request.
  */
 import type { AlterConfigOp } from '@barnabas/client';
 import { groupConfig } from '@barnabas/metadata';

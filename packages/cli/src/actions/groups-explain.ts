@@ -1,4 +1,4 @@
-/** `barnabas groups explain`: looks at groups twice, and says in words how they stand. */
+/** `barnabas groups explain`: samples groups twice and describes their status in plain language. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { whyBehind } from '@barnabas/client';
 import type { GroupLag, GroupPace, PartitionLag } from '@barnabas/client';

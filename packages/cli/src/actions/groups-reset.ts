@@ -1,6 +1,6 @@
 /**
- * `barnabas groups reset-offsets`: what would change, and with --execute the change. Where offsets go is
- * decided by groups/reset-plan.ts. A group with members is refused: they would commit over it.
+ * `barnabas groups reset-offsets`: previews an offset reset, or applies it with --execute. groups/reset-plan.ts
+ * computes the new offsets. A group with active members is rejected, because their commits would overwrite the reset.
  */
 import type { Admin, OffsetQuestion } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';

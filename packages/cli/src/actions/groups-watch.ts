@@ -1,7 +1,7 @@
 /**
- * `barnabas groups watch`: lag as it is now, again and again. On a terminal one table that is drawn over;
- * elsewhere a line for each group and look. Ctrl-C is how it ends, and no failure. What passes (a
- * coordinator that moves, a node that cannot be reached) is told of, and looked at again.
+ * `barnabas groups watch`: shows consumer lag continuously. On a terminal it redraws one table; otherwise it prints one
+ * line per group per refresh. Ctrl-C is the normal way to exit and is not a failure. Transient errors, such as a
+ * coordinator move or an unreachable node, are reported and retried.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, GroupLag } from '@barnabas/client';

@@ -1,4 +1,7 @@
-/** `barnabas groups list|describe|delete|delete-offsets`. Resets: groups-reset.ts; live lag: groups-watch.ts. */
+/**
+ * `barnabas groups list|describe|delete|delete-offsets`. See groups-reset.ts for resets and groups-watch.ts for live
+ * lag.
+ */
 import type { Admin, AdminCallOptions, GroupState } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';

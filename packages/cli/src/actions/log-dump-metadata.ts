@@ -1,4 +1,6 @@
-/** `barnabas log dump` of a controller's directory: the snapshot and the entries of its metadata log, with their records. */
+/**
+ * `barnabas log dump` for a controller's directory: prints the metadata log's snapshot and entries, with their records.
+ */
 import { dumpMetadataLog } from '@barnabas/controller';
 import type { controllerIdentity, DumpedMetadata } from '@barnabas/controller';
 import { stringifyJson } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** `barnabas mirrors import FILE`: the flows of MirrorMaker 2 to this cluster as links. */
+/** `barnabas mirrors import FILE`: converts the MirrorMaker 2 flows that target this cluster to links. */
 import { parseProperties } from '@barnabas/common/config';
 import type { Action } from '../command-context.js';
 import { CliError } from '../errors.js';

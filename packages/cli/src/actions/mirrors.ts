@@ -1,4 +1,4 @@
-/** `barnabas mirrors …`: links to other clusters and the topics that follow over them. */
+/** `barnabas mirrors …`: manages links to other clusters and the topics that are mirrored over them. */
 import type {
   Admin,
   AlterConfigOp,

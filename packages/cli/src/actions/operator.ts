@@ -1,4 +1,4 @@
-/** `barnabas operator`: runs @barnabas/operator with a service account of Kubernetes. */
+/** `barnabas operator`: runs @barnabas/operator with a Kubernetes service account. */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { PrometheusMetrics, createPinoLogger, systemClock } from '@barnabas/common/node';

@@ -1,4 +1,4 @@
-/** `barnabas profiles …`: what profile-files.ts finds and writes. */
+/** `barnabas profiles …`: manages connection profiles. profile-files.ts reads and writes the files. */
 import type { Action } from '../command-context.js';
 import { UsageError } from '../errors.js';
 import { listProfiles, readProfile, withoutSecrets, writeProfile } from '../profiles/profile-files.js';

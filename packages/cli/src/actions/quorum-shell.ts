@@ -1,6 +1,6 @@
 /**
- * `barnabas quorum shell`: the metadata of a controller that is stopped, as a tree to walk through. One command from the
- * arguments, lines from standard input, or a prompt.
+ * `barnabas quorum shell`: browses the metadata of a stopped controller as a directory tree. It runs one command from
+ * the arguments, reads commands from standard input, or shows an interactive prompt.
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';

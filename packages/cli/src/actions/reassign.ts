@@ -1,5 +1,6 @@
 /**
- * `barnabas reassign …`: plans in and out, and progress. Where replicas go is decided by packages/state/src/core/replica-planner.ts.
+ * `barnabas reassign …`: reads and writes reassignment plans and reports progress.
+ * packages/state/src/core/replica-planner.ts decides replica placement.
  */
 import { writeFile } from 'node:fs/promises';
 import type { Admin } from '@barnabas/client';

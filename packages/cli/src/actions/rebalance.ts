@@ -1,6 +1,6 @@
 /**
- * `barnabas rebalance`: measures what brokers carry, moves what makes them even, a few partitions at a time, and says what
- * that has changed. Which moves, rebalance/balancer.ts decides.
+ * `barnabas rebalance`: measures broker load, evens it out by moving a few partitions at a time, and reports the
+ * effect. rebalance/balancer.ts selects the moves.
  */
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';

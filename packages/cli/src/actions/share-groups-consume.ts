@@ -1,6 +1,7 @@
 /**
- * `barnabas share-groups consume GROUP TOPIC`: prints records that the group delivers, and acknowledges each once standard
- * output has taken it. What was not printed goes back to the group, and does not count as delivered.
+ * `barnabas share-groups consume GROUP TOPIC`: prints the records that the group delivers, and acknowledges each one
+ * after it is written to standard output. Records that were not printed are released to the group and do not count as
+ * delivered.
  */
 import { QueueConsumer } from '@barnabas/client';
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';

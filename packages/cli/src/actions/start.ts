@@ -1,8 +1,8 @@
 /**
- * `barnabas start`: runs a node until it is told to stop or one of its roles fails.
+ * `barnabas start`: runs a node until shutdown is requested or one of its roles fails.
  *
- * Exits with status 0 after a clean shutdown and 1 after a fault. The first signal starts a graceful shutdown; the second
- * ends the process immediately (terminal.ts).
+ * Exits with status 0 after a clean shutdown and 1 after a fault. The first signal starts a graceful shutdown; the
+ * second ends the process immediately (terminal.ts).
  */
 import path from 'node:path';
 import type { LogLevel } from '@barnabas/common/node';

@@ -1,7 +1,7 @@
 /**
- * `barnabas storage …`: which node of which cluster a disk belongs to, written before the node runs. A controller's
- * disk also gets the first voters: all founders of a cluster are given the same list, and a controller that joins a
- * cluster an empty one.
+ * `barnabas storage …`: records a disk's node id and cluster id before the node starts. A controller's disk also stores
+ * the initial voters. All controllers that bootstrap a cluster get the same list, and a controller that joins an
+ * existing cluster gets an empty one.
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * `barnabas streams describe|reset`. An application of @barnabas/streams is a group with its id; what it has committed
- * tells its input topics, and the names of internal topics begin with its id.
+ * `barnabas streams describe|reset`. A @barnabas/streams application is a group named after the application id. Its
+ * committed offsets identify its input topics, and the names of its internal topics start with that id.
  */
 import type { Admin } from '@barnabas/client';
 import type { Action } from '../command-context.js';

@@ -1,4 +1,4 @@
-/** `barnabas tenants …`: teams that share the cluster. A tenant is a configuration that the cluster keeps. */
+/** `barnabas tenants …`: manages the teams that share a cluster. Each tenant is stored as cluster configuration. */
 import type { Admin, AlterConfigOp, TenantDescription } from '@barnabas/client';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** `barnabas topics copy`: a new topic with all that another one has now. */
+/** `barnabas topics copy`: copies the current contents of a topic to a new topic. */
 import type { Admin, TopicDescription } from '@barnabas/client';
 import type { Action } from '../command-context.js';
 import { readWhole } from '../consume/whole-topics.js';

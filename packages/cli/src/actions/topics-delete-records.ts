@@ -1,4 +1,7 @@
-/** `barnabas topics delete-records`: raises log start offsets. What would go is named first, with --dry-run only that. */
+/**
+ * `barnabas topics delete-records`: advances log start offsets. It first reports the records to be deleted, and stops
+ * there with --dry-run.
+ */
 import type { Admin, BarnabasClient, TopicPartition } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { partitionsOf } from '../consume/start.js';

@@ -1,6 +1,6 @@
 /**
- * `barnabas topics describe`: what metadata say of partitions, with what their leaders say of replicas.
- * A leader that does not answer leaves its partitions without offsets and lag; the rest is shown.
+ * `barnabas topics describe`: combines partition metadata with the replica state that the leaders report. If a leader
+ * does not respond, its partitions are shown without offsets and lag.
  */
 import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, PartitionDescription, PartitionReplicas, TopicDescription } from '@barnabas/client';

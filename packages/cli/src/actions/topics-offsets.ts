@@ -1,4 +1,4 @@
-/** `barnabas topics offsets`: the lines of kafka-get-offsets, which scripts read. */
+/** `barnabas topics offsets`: prints offsets in the format of kafka-get-offsets, for use in scripts. */
 import type { OffsetSpec } from '@barnabas/client';
 import { listUserTopics } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';

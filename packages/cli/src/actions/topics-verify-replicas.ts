@@ -1,4 +1,4 @@
-/** `barnabas topics verify-replicas`: whether followers have what their leaders have, as verification/ compares it. */
+/** `barnabas topics verify-replicas`: checks that followers match their leaders. The comparison is in verification/. */
 import type { Admin, TopicDescription } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK, hasCode } from '../errors.js';

@@ -1,4 +1,4 @@
-/** `barnabas topics …`, but for describe: topics-describe.ts. */
+/** `barnabas topics …`, except for describe, which is in topics-describe.ts. */
 import type { Admin } from '@barnabas/client';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';

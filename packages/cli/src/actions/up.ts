@@ -1,9 +1,9 @@
 /**
- * `barnabas up`: a whole cluster of child processes. Standard output is JSON lines:
+ * `barnabas up`: runs a complete cluster as child processes. It writes JSON lines to standard output:
  *
- *   {"role","id","pid","address"}          a node is up
- *   {"ready":true,"bootstrap"}             the cluster serves: every broker unfenced, every gateway up
- *   {"role","id","pid","exited","signal"}  a node ended by itself
+ *   {"role","id","pid","address"}          a node has started
+ *   {"ready":true,"bootstrap"}             the cluster is ready: all brokers are unfenced and all gateways are up
+ *   {"role","id","pid","exited","signal"}  a node exited without being asked to
  */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Looking again and again until something is done: for commands with --wait. Ctrl-C ends the looking, not the thing. */
+/** Polls until an operation completes, for commands with --wait. Ctrl-C stops the polling but not the operation. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CommandContext } from '../command-context.js';
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';

@@ -1,8 +1,8 @@
 /**
- * The node behind a backup directory: a small cluster of its own, whose topics are mirrors of those that are backed up, with
- * the same records at the same offsets (docs/protocols/mirroring.md). It runs while a backup is taken or restored.
+ * The node that runs on a backup directory during a backup or restore. It is a small, separate cluster whose topics
+ * mirror the backed-up topics, with the same records at the same offsets (docs/protocols/mirroring.md).
  *
- * It drops nothing of what it holds: retention and compaction do not run.
+ * It never deletes data: retention and compaction are disabled.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

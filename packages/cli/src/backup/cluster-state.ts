@@ -1,7 +1,8 @@
 /**
- * What a backup holds beside records: settings, positions of groups and share groups, users, access rules, quotas, tenants.
- * One file, written last: a directory without it is no backup. It holds password hashes, so only its owner may read it,
- * and with keys it is encrypted as an object of a remote store is.
+ * The part of a backup other than records: configuration, offsets of groups and share groups, users, ACLs, quotas and
+ * tenants. It is a single file that is written last, so a directory without it is not a valid backup. The file contains
+ * password hashes and is readable only by its owner. If encryption keys are configured, it is encrypted in the same way
+ * as an object in tiered storage.
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';

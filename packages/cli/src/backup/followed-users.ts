@@ -1,6 +1,6 @@
 /**
- * Password hashes of users. No call returns them: only nodes know them, from the metadata log. So this process
- * becomes a gateway of the cluster for a moment, without clients.
+ * Reads the password hashes of users. No RPC returns them; only nodes receive them, through the metadata log. This
+ * process therefore joins the cluster briefly as a gateway that serves no clients.
  */
 import { silentLogger } from '@barnabas/common';
 import { loadYaml } from '@barnabas/common/node';

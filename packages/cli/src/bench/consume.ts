@@ -1,4 +1,4 @@
-/** How fast records come out. Every record is decoded, as an application would. */
+/** Measures consumer throughput. Every record is decoded, as it would be in an application. */
 import type { Consumer, ConsumerBatch, ConsumerMetrics } from '@barnabas/client';
 import type { Progress } from './progress.js';
 

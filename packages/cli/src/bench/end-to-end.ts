@@ -1,8 +1,8 @@
 /**
- * How long a record takes from producer to consumer at a fixed rate.
+ * Measures end-to-end latency from producer to consumer at a fixed rate.
  *
- * Each latency counts from the time at which its record was due, not from when it was sent: a stall
- * counts against every record that it held up ("coordinated omission" otherwise hides it).
+ * Latency is measured from a record's scheduled send time rather than its actual send time, so a stall counts against
+ * every record that it delayed. This avoids coordinated omission.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Consumer, Producer } from '@barnabas/client';

@@ -1,4 +1,4 @@
-/** What `bench produce` sends: the value of each record by its number. */
+/** Generates the record values for `bench produce`, given each record's index. */
 import { randomFillSync } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { tooLarge } from '@barnabas/common/text';

@@ -1,4 +1,6 @@
-/** Latencies of many events in little memory, by HDR histogram: microseconds inside, milliseconds outside. */
+/**
+ * Records many latencies in little memory with an HDR histogram. Stores microseconds; the interface uses milliseconds.
+ */
 import { build } from 'hdr-histogram-js';
 
 export interface Percentiles {

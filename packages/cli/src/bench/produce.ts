@@ -1,4 +1,4 @@
-/** How fast records go in, and how long each waits for its acknowledgement. */
+/** Measures producer throughput and the acknowledgement latency of each record. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Producer } from '@barnabas/client';
 import { LatencyRecorder } from './percentiles.js';

@@ -1,4 +1,4 @@
-/** How fast a bench is while it runs: each interval by itself, as Kafka's performance tests tell it. */
+/** Reports the rate of a running benchmark for each interval separately, as Kafka's performance tools do. */
 import { formatBytes } from '../text/quantities.js';
 
 export class Progress {

@@ -1,4 +1,4 @@
-/** `barnabas acls …`: names and options. */
+/** Command and option definitions for `barnabas acls …`. */
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { gather } from '../option-parsers.js';

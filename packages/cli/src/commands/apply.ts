@@ -1,4 +1,4 @@
-/** `barnabas apply` and `barnabas diff`: names and options. */
+/** Command and option definitions for `barnabas apply` and `barnabas diff`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { gather, yes } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas backup …`: names and options. */
+/** Command and option definitions for `barnabas backup …`. */
 import type { Command } from 'commander';
 import { encryptionKeys } from '../option-parsers.js';
 import type { Run } from './run.js';

@@ -1,4 +1,4 @@
-/** `barnabas bench …`: names and options. */
+/** Command and option definitions for `barnabas bench …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { groupName, wholeNumber } from '../option-parsers.js';

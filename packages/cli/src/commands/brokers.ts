@@ -1,4 +1,4 @@
-/** `barnabas brokers …`: names and options. */
+/** Command and option definitions for `barnabas brokers …`. */
 import type { Command } from 'commander';
 import { nodeId, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

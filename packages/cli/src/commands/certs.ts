@@ -1,4 +1,4 @@
-/** `barnabas certs …`: names and options. */
+/** Command and option definitions for `barnabas certs …`. */
 import type { Command } from 'commander';
 import { gather, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

@@ -1,4 +1,4 @@
-/** `barnabas cluster …`: names and options. */
+/** Command and option definitions for `barnabas cluster …`. */
 import type { Command } from 'commander';
 import type { Run } from './run.js';
 

@@ -1,4 +1,4 @@
-/** `barnabas completion SHELL`, and the hidden command that the shells ask: names and options. */
+/** Command and option definitions for `barnabas completion SHELL` and for the hidden command that shells call. */
 import { Argument } from 'commander';
 import type { Command } from 'commander';
 import { SHELLS } from '../completion/scripts.js';

@@ -1,4 +1,4 @@
-/** `barnabas configs …`: names and options, with those of Kafka's kafka-configs beside shorter ones. */
+/** Command and option definitions for `barnabas configs …`, with the options of kafka-configs and shorter forms. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { configList, gather, keyValue, setting, takesBoth, wholeNumber, yes } from '../option-parsers.js';

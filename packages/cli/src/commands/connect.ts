@@ -1,4 +1,4 @@
-/** `barnabas connect …`: names and options. */
+/** Command and option definitions for `barnabas connect …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { gather, keyValue, takesBoth, takesBothAndFile, wholeNumber } from '../option-parsers.js';

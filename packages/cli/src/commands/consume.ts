@@ -1,4 +1,4 @@
-/** `barnabas consume TOPIC`: names and options. */
+/** Command and option definitions for `barnabas consume TOPIC`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag, offsetFlag } from '../consume/start.js';

@@ -1,4 +1,4 @@
-/** `barnabas delegation-tokens …`: names and options. */
+/** Command and option definitions for `barnabas delegation-tokens …`. */
 import type { Command } from 'commander';
 import { duration } from '../groups/option-parsers.js';
 import { gather } from '../option-parsers.js';

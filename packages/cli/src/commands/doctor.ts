@@ -1,4 +1,4 @@
-/** `barnabas doctor`: names and options. */
+/** Command and option definitions for `barnabas doctor`. */
 import type { Command } from 'commander';
 import type { Run } from './run.js';
 

@@ -1,4 +1,4 @@
-/** `barnabas explain [NAME…]`: names and options. */
+/** Command and option definitions for `barnabas explain [NAME…]`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Run } from './run.js';

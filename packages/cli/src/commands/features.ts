@@ -1,4 +1,4 @@
-/** `barnabas features …`: names and options. */
+/** Command and option definitions for `barnabas features …`. */
 import type { Command } from 'commander';
 import { keyValue } from '../option-parsers.js';
 import type { Run } from './run.js';

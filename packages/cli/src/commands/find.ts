@@ -1,4 +1,4 @@
-/** `barnabas find`: names and options. */
+/** Command and option definitions for `barnabas find`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag } from '../consume/start.js';

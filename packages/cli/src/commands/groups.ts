@@ -1,4 +1,4 @@
-/** `barnabas groups …`: names and options. */
+/** Command and option definitions for `barnabas groups …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { dateTime, duration, groupStates } from '../groups/option-parsers.js';

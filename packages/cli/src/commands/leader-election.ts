@@ -1,4 +1,4 @@
-/** `barnabas leader-election`: names and options. */
+/** Command and option definitions for `barnabas leader-election`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { gatherNumbers, yes } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas log-dirs …`: names and options. */
+/** Command and option definitions for `barnabas log-dirs …`. */
 import type { Command } from 'commander';
 import { brokerIds, nodeId, partitionNumber, repeatable, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

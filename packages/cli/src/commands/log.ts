@@ -1,4 +1,4 @@
-/** `barnabas log …`: names and options. */
+/** Command and option definitions for `barnabas log …`. */
 import type { Command } from 'commander';
 import { encryptionKeys, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

@@ -1,4 +1,4 @@
-/** `barnabas mirrors …`: names and options. */
+/** Command and option definitions for `barnabas mirrors …`. */
 import type { Command } from 'commander';
 import { gather, setting, takesBoth, yes } from '../option-parsers.js';
 import type { Run } from './run.js';

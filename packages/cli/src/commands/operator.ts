@@ -1,4 +1,4 @@
-/** `barnabas operator`: names and options. */
+/** Command and option definitions for `barnabas operator`. */
 import type { Command } from 'commander';
 import { gather, wholeNumber } from '../option-parsers.js';
 import { connectUrl } from './apply.js';

@@ -1,4 +1,4 @@
-/** `barnabas produce TOPIC`: names and options. */
+/** Command and option definitions for `barnabas produce TOPIC`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { acks, columnNames, delimiter, gatherHeaders, repeatable, wholeNumber } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas profiles …`: names and options. */
+/** Command and option definitions for `barnabas profiles …`. */
 import type { Command } from 'commander';
 import type { Run } from './run.js';
 

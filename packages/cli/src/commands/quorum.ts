@@ -1,4 +1,4 @@
-/** `barnabas quorum …`: names and options. */
+/** Command and option definitions for `barnabas quorum …`. */
 import type { Command } from 'commander';
 import { encryptionKeys, nodeId, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

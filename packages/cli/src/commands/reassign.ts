@@ -1,4 +1,4 @@
-/** `barnabas reassign …`: names and options. */
+/** Command and option definitions for `barnabas reassign …`. */
 import type { Command } from 'commander';
 import { brokerIds, gather, repeatable, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

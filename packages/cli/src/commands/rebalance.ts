@@ -1,4 +1,4 @@
-/** `barnabas rebalance`: name and options. */
+/** Command and option definitions for `barnabas rebalance`. */
 import type { Command } from 'commander';
 import { wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

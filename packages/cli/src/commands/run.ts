@@ -1,4 +1,4 @@
 import type { Action } from '../command-context.js';
 
-/** Makes of an action, loaded when it runs, what commander calls with what it parsed. */
+/** Wraps a lazily loaded action in the callback that commander invokes with the parsed arguments. */
 export type Run = (load: () => Promise<Action<never>>) => (...parsed: unknown[]) => Promise<void>;

@@ -1,4 +1,4 @@
-/** `barnabas schemas …`: names and options. */
+/** Command and option definitions for `barnabas schemas …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { gather, wholeNumber, yes } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas share-groups …`: names and options. */
+/** Command and option definitions for `barnabas share-groups …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { dateTime, shareGroupStates } from '../groups/option-parsers.js';

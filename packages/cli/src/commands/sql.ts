@@ -1,4 +1,4 @@
-/** `barnabas sql`: names and options. */
+/** Command and option definitions for `barnabas sql`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Run } from './run.js';

@@ -1,4 +1,4 @@
-/** `barnabas start`: names and options. */
+/** Command and option definitions for `barnabas start`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { gather, port, takesBothAndFile, wholeNumber } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas storage …`: names and options. */
+/** Command and option definitions for `barnabas storage …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { encryptionKeys, gather, initialControllers, port, uuid, wholeNumber } from '../option-parsers.js';

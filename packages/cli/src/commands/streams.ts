@@ -1,4 +1,4 @@
-/** `barnabas streams …`: names and options. */
+/** Command and option definitions for `barnabas streams …`. */
 import type { Command } from 'commander';
 import { dateTime, duration } from '../groups/option-parsers.js';
 import { repeatable, topicNames, wholeNumber } from '../option-parsers.js';

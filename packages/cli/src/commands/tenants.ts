@@ -1,4 +1,4 @@
-/** `barnabas tenants …`: names and options. */
+/** Command and option definitions for `barnabas tenants …`. */
 import type { Command } from 'commander';
 import { gather, setting, takesBoth, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';

@@ -1,4 +1,4 @@
-/** `barnabas topics …`: names and options. */
+/** Command and option definitions for `barnabas topics …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag } from '../consume/start.js';

@@ -1,4 +1,4 @@
-/** `barnabas transactions …`: names and options. */
+/** Command and option definitions for `barnabas transactions …`. */
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { gather, wholeNumber } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas up`: names and options. */
+/** Command and option definitions for `barnabas up`. */
 import { usableProcessors } from '@barnabas/common/system';
 import type { Command } from 'commander';
 import { gather, port, takesBoth, wholeNumber } from '../option-parsers.js';

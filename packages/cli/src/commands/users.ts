@@ -1,4 +1,4 @@
-/** `barnabas users …`: names and options. */
+/** Command and option definitions for `barnabas users …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { wholeNumber } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** `barnabas verifiable …`: names and options. */
+/** Command and option definitions for `barnabas verifiable …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { acks, groupName, wholeNumber } from '../option-parsers.js';

@@ -1,4 +1,4 @@
-/** What may come next on a command line, from the definition of the commands. Pure. */
+/** Computes the completions for a command line from the command definitions. Pure. */
 import type { Argument, Command, Option } from 'commander';
 
 export interface Candidate {

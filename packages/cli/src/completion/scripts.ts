@@ -1,6 +1,6 @@
 /**
- * Scripts that shells read, for each a small one: it asks `barnabas completion-words` what may come next. The answer
- * is `word<TAB>description` lines, or `:files` where the shell knows better.
+ * A small completion script for each shell, which calls `barnabas completion-words` for candidates. The response is a
+ * list of `word<TAB>description` lines, or `:files` to use the shell's own file completion.
  */
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];

@@ -1,4 +1,6 @@
-/** The connectors in the box: a module as a worker loads any other. None where the package is left out. */
+/**
+ * Locates the bundled connectors, which a worker loads like any other module. Empty if the package is not installed.
+ */
 import { createRequire } from 'node:module';
 
 const BOX = '@barnabas/connectors';

@@ -1,4 +1,6 @@
-/** Configurations of connectors and workers in files: properties, YAML, or JSON as Kafka Connect's REST interface takes it. */
+/**
+ * Reads connector and worker configuration files: properties, YAML, or JSON in the format of Kafka Connect's REST API.
+ */
 import path from 'node:path';
 import { loadYaml } from '@barnabas/common/node';
 import { toNewConnector } from '@barnabas/connect/keys';

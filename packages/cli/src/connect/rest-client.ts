@@ -1,4 +1,4 @@
-/** Calls of a Connect worker's REST interface; what it refuses becomes the command's error. */
+/** A client for a Connect worker's REST API. An error response becomes the command's error. */
 import type { NewConnector } from '@barnabas/connect/keys';
 import { parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import { CliError } from '../errors.js';

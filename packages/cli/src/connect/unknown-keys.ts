@@ -1,4 +1,4 @@
-/** Keys of connectors and workers that mean nothing here. */
+/** Detects unrecognized keys in connector and worker configurations. */
 import { unknownKey } from '@barnabas/common/config';
 import { WORKER_KEYS } from '@barnabas/connect/keys';
 

@@ -1,4 +1,4 @@
-/** Records whose schema is registered, and those of coordinators, as JSON. Others are printed as they are. */
+/** Decodes records with a registered schema, and coordinator records, to JSON. Other records are printed unchanged. */
 import { stateRecordDecoder } from '@barnabas/broker';
 import type { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, stringifyJson } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Ends a loop over records for a reason that does not come with one: silence, Ctrl-C, or a reader of standard output that
- * has gone away. What is being printed is printed first, and then done.
+ * Stops a consume loop on an event that is independent of any record: an idle timeout, Ctrl-C, or the closing of
+ * standard output. Output in progress is completed before the loop ends.
  */
 import type { CommandContext } from '../command-context.js';
 

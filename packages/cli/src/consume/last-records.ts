@@ -1,6 +1,6 @@
 /**
- * The newest records of several partitions together. Offsets do not count records, where a topic is compacted or has
- * transactions: each partition is read from further back until it has given enough of them.
+ * Reads the newest records across several partitions. In a compacted or transactional topic, offset ranges do not give
+ * record counts, so each partition is read from progressively earlier offsets until it yields enough records.
  */
 import type { BatchRecord, Consumer, TopicPartition } from '@barnabas/client';
 import { batchesToEnds } from './unread.js';

@@ -1,4 +1,4 @@
-/** What `consume` reads and where it begins, as its arguments say it. */
+/** Determines from the arguments what `consume` reads and where it starts. */
 import type { Assignment, BarnabasClient, Consumer, FoundOffset, TopicPartition } from '@barnabas/client';
 import { TIME_FORMS } from '@barnabas/common/text';
 import { InvalidArgumentError } from 'commander';

@@ -1,4 +1,4 @@
-/** Reads partitions from a place to their present ends, with a bar that shows how far that is. */
+/** Reads partitions from a start position to their current end offsets, with a progress bar. */
 import type { BarnabasClient, Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** Connectors of Connect workers, for declared state. */
+/** Gives declared state access to the connectors on Connect workers. */
 import type { Connectors } from '@barnabas/state';
 import { callWorker, connectorPath, createConnector, WorkerRefusal } from '../connect/rest-client.js';
 import { CliError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** The files that `barnabas apply` is given, and what documents in them point to. */
+/** Reads the files passed to `barnabas apply`, and resolves the references in their documents. */
 import { readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { DeclaredHere, NamedText, ReadDocuments, Sources } from '@barnabas/state';

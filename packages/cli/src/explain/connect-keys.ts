@@ -1,4 +1,7 @@
-/** Keys of Connect: of workers, of every connector, and of the connectors, converters and transforms there are. */
+/**
+ * Reference entries for Connect configuration: worker keys, common connector keys, and the keys of each available
+ * connector, converter and transform.
+ */
 import { createRequire } from 'node:module';
 import type { ConnectorModule } from '@barnabas/connect';
 import {

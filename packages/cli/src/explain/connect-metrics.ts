@@ -1,4 +1,4 @@
-/** Kafka Connect's metrics that a worker shows in another way, and what to look at instead. */
+/** Kafka Connect metrics that a worker exposes in a different form, and what to monitor instead. */
 export const OF_CONNECT: readonly (readonly [names: readonly string[], instead: string])[] = [
   [['source-record-poll-rate'], 'rate(barnabas_connect_source_polled_records_total[5m])'],
   [['source-record-write-rate'], 'rate(barnabas_connect_source_written_records_total[5m])'],

@@ -1,4 +1,4 @@
-/** What can be looked up: entries in sections, each with its facts. */
+/** The data model of the reference: sections of entries, each with its attributes. */
 interface Common {
   readonly name: string;
   /** Other names that find it, such as an error's number. */

@@ -1,4 +1,4 @@
-/** The errors of the API, and what a client does about each. */
+/** Reference entries for API errors, including how a client handles each one. */
 import { ERRORS } from '@barnabas/protocol';
 import type { ClientAction } from '@barnabas/protocol';
 import type { Section } from './entries.js';

@@ -1,4 +1,4 @@
-/** Finds entries by what a person, a log or a configuration has of their names. Pure. */
+/** Finds reference entries by name, as a user might type it or as it appears in a log or configuration. Pure. */
 import type { Entry, Section } from './entries.js';
 import { namesInJmx, squeezed } from './jmx-names.js';
 

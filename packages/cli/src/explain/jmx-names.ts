@@ -1,6 +1,6 @@
 /**
- * Kafka's metrics as JMX and Prometheus' exporter for it call them: `kafka.server:type=ReplicaManager,name=PartitionCount`,
- * `kafka_server_replicamanager_partitioncount`. Pure.
+ * The names of Kafka metrics in JMX and in the Prometheus JMX exporter, such as
+ * `kafka.server:type=ReplicaManager,name=PartitionCount` and `kafka_server_replicamanager_partitioncount`. Pure.
  */
 
 const OBJECT = /^[\w.-]+:\s*type=([^,:\s]+)(.*)$/s;

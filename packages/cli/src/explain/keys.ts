@@ -1,4 +1,4 @@
-/** Configuration keys of nodes, and of what is set in a running cluster. */
+/** Reference entries for node configuration keys and dynamic configuration keys. */
 import { brokerConfig } from '@barnabas/broker/config';
 import type { KeyDescription } from '@barnabas/common/config';
 import { controllerConfig } from '@barnabas/controller/config';

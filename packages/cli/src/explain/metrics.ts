@@ -1,4 +1,7 @@
-/** Metrics of all processes, from the list that a running node gave, and Kafka's that are found in another way. */
+/**
+ * Reference entries for the metrics of all processes, from a list captured from a running node, and for Kafka metrics
+ * that are exposed in a different form.
+ */
 import { METRICS } from './metric-list.js';
 import { OF_CONNECT } from './connect-metrics.js';
 import type { MetricEntry, Section } from './entries.js';

@@ -1,4 +1,7 @@
-/** Options of programs that use the TypeScript client or the streams library, from the list made of their comments. */
+/**
+ * Reference entries for the options of the TypeScript client and the streams library, from a list generated from their
+ * doc comments.
+ */
 import type { OptionEntry, Section } from './entries.js';
 import { OPTIONS } from './option-list.js';
 

@@ -1,4 +1,4 @@
-/** Entries as text for a terminal, as Markdown for a team's own pages, and as JSON. Pure. */
+/** Formats reference entries as terminal text, as Markdown for a team's own documentation, or as JSON. Pure. */
 import { formatTable } from '../terminal/table.js';
 import { CHAPTERS } from './entries.js';
 import type { Entry, KeyEntry, Section } from './entries.js';

@@ -1,5 +1,5 @@
 /**
- * What `barnabas explain` knows, made from the definitions that the code itself goes by. Nothing runs for it, and it needs
+ * Builds the reference for `barnabas explain` from the same definitions that the code uses. It starts nothing and needs
  * no cluster.
  */
 import { connectSections } from './connect-keys.js';

@@ -1,4 +1,4 @@
-/** Kafka's command line tools, and where their jobs are done here. */
+/** Reference entries that map Kafka's command-line tools to their Barnabas equivalents. */
 import { KAFKA_TOOLS } from '../kafka-tools.js';
 import type { Section } from './entries.js';
 

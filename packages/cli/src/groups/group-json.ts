@@ -1,4 +1,4 @@
-/** Groups for machines: errors by their names, members once. Pure. */
+/** JSON output for groups. Errors are given by name, and each member is listed once. Pure. */
 import type { GroupLag } from '@barnabas/client';
 import { totalsOf } from './lag-table.js';
 

@@ -1,4 +1,4 @@
-/** Tables of groups for people, with the columns of Kafka's kafka-consumer-groups; `-` is what is not known. */
+/** Human-readable group tables with the columns of kafka-consumer-groups. Unknown values are shown as `-`. */
 import type { GroupDescription, GroupLag, PartitionLag } from '@barnabas/client';
 import type { TableParts } from '../terminal/table.js';
 import { formatDuration } from '../text/times.js';

@@ -1,4 +1,4 @@
-/** Readers of option values of `barnabas groups` for commander. */
+/** Commander parsers for the option values of `barnabas groups`. */
 import type { GroupState } from '@barnabas/client';
 import { TIME_FORMS, parseTypedTime } from '@barnabas/common/text';
 import { InvalidArgumentError } from 'commander';

@@ -1,6 +1,6 @@
 /**
- * Offsets of groups as lines of CSV, as Kafka's tool exports and reads them: `topic,partition,offset` of
- * one group, `group,topic,partition,offset` of several. With a line of titles, columns may stand in any order. Pure.
+ * Group offsets in the CSV format that Kafka's tool exports and imports: `topic,partition,offset` for one group, or
+ * `group,topic,partition,offset` for several. With a header row, the columns can be in any order. Pure.
  */
 import { csvLine, withoutFormulaGuard } from '@barnabas/common/data-file';
 import { CliError } from '../errors.js';

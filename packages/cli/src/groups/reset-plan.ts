@@ -1,7 +1,7 @@
 /**
- * Where a reset puts a group, partition by partition: from what is committed, where the log begins and
- * ends, and what a search by time has found. Pure. As Kafka's kafka-consumer-groups: an offset outside of
- * the log becomes the nearest one in it, with a warning; of a time that no record has reached, the end.
+ * Computes a group's new offset for each partition from the committed offset, the log start and end offsets, and the
+ * result of a timestamp lookup. Pure. As in kafka-consumer-groups, an out-of-range offset is clamped to the log with a
+ * warning, and a timestamp later than every record resolves to the end offset.
  */
 
 export type Reset =

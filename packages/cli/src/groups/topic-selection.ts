@@ -1,4 +1,4 @@
-/** Topics and partitions that a command line names: `t`, or `t:0,2`. */
+/** Parses the topics and partitions named on a command line: `t` or `t:0,2`. */
 import type { Admin } from '@barnabas/client';
 import { InvalidArgumentError } from 'commander';
 import { CliError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** Certificates that nodes show: what is read of them, and what is wrong with them. */
+/** Reads the certificates that nodes present, and checks them for problems. */
 import { isIP } from 'node:net';
 import { checkServerIdentity, connect } from 'node:tls';
 import type { Finding } from './judge.js';

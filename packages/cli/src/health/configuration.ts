@@ -1,4 +1,4 @@
-/** Settings of a cluster that work and do not bear a failure: for `barnabas doctor`. Pure. */
+/** Finds cluster settings that work but cannot tolerate a failure, for `barnabas doctor`. Pure. */
 import { count } from '../text/quantities.js';
 import { about } from './judge.js';
 import type { ClusterFacts, Finding } from './judge.js';

@@ -1,4 +1,4 @@
-/** Asks a cluster for what judge.ts judges. What cannot be asked is itself a fact. */
+/** Collects the cluster state that judge.ts evaluates. A failed request is recorded as part of that state. */
 import { listOfflinePartitions, listStalledCleanups } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { minIsrOf } from '../topics/replication-state.js';

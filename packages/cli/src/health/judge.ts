@@ -1,4 +1,4 @@
-/** What is wrong with a cluster, from what its nodes say of it, with what to do. Pure. */
+/** Diagnoses cluster problems from the state that the nodes report, and suggests remedies. Pure. */
 import { machineOf } from '@barnabas/common';
 import type {
   BrokerDescription,

@@ -1,4 +1,4 @@
-/** What this machine and the way to the cluster are like: facts for `barnabas doctor`, and what is wrong with them. */
+/** Inspects the local machine and its connectivity to the cluster, and reports problems for `barnabas doctor`. */
 import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';

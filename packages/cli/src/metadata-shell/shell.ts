@@ -1,6 +1,6 @@
 /**
- * The commands of the metadata shell over a tree of directories and files: where one is, what a path names, what each
- * command prints. Reads nothing and writes nothing.
+ * The commands of the metadata shell, over a tree of directories and files: tracks the working directory, resolves
+ * paths, and computes each command's output. Does no I/O.
  */
 import type { MetadataDirectory, MetadataNode } from '@barnabas/controller';
 import { stringifyJson } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Lines and patterns as shells take them. */
+/** Shell-style word splitting and glob patterns. */
 import { UsageError } from '../errors.js';
 
 /** Words with blanks between; within quotes, blanks belong to a word. */

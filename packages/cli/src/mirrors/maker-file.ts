@@ -1,6 +1,6 @@
 /**
- * MirrorMaker 2's properties file as links of one of its clusters. A flow `A->B` is a link of B to A, with the keys of the
- * flow before those of the whole file. Pure.
+ * Converts a MirrorMaker 2 properties file to links for one of its clusters. A flow `A->B` becomes a link on B to A.
+ * Per-flow keys take precedence over top-level keys. Pure.
  */
 import { nearNames } from '@barnabas/common/config';
 import { loginOf, parseJaas } from '@barnabas/rpc';

@@ -1,4 +1,4 @@
-/** MirrorMaker 2's keys that are none of a link, and what to write instead. Pure. */
+/** MirrorMaker 2 keys that are not valid for a link, and what to use instead. Pure. */
 
 type Answers = readonly (readonly [keys: RegExp, answer: string])[];
 

@@ -1,4 +1,4 @@
-/** Sends records, and counts what became of them. */
+/** Sends records and counts the outcomes. */
 import type { AppendCondition, Producer } from '@barnabas/client';
 
 export type OutgoingRecord = Parameters<Producer['send']>[0];

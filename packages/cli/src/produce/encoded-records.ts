@@ -1,4 +1,4 @@
-/** Keys and values that are JSON become records by registered schemas. What does not fit is refused with its line. */
+/** Encodes JSON keys and values with registered schemas. Input that does not match is rejected with its line number. */
 import type { BarnabasClient } from '@barnabas/client';
 import { parseJson } from '@barnabas/protocol';
 import type { InputRecord } from '@barnabas/protocol';

@@ -1,7 +1,7 @@
 /**
- * The topic that `produce` writes to. Where there is none the cluster makes it, if it does so by itself, and the person is
- * told: the name may be mistyped. A topic that was made so grows to the partitions that the input names, so that records
- * of another topic keep theirs.
+ * Resolves the topic that `produce` writes to. A missing topic is created if the cluster has auto-creation enabled, and
+ * the user is notified, because the name may be a typo. An auto-created topic is expanded to include the partitions
+ * that the input specifies, so that records copied from another topic keep their partition numbers.
  */
 import { whenPartitionKnown } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';

@@ -1,6 +1,6 @@
 /**
- * Profiles: how to reach a cluster, under a name. Each is a configuration file with the keys of Kafka's clients,
- * `barnabas/profiles/NAME.yaml` (or `.properties`) below XDG_CONFIG_HOME, else below XDG_CONFIG_DIRS.
+ * A profile is a named set of connection settings. Each is a configuration file with Kafka client keys,
+ * `barnabas/profiles/NAME.yaml` (or `.properties`), looked up under XDG_CONFIG_HOME and then under XDG_CONFIG_DIRS.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

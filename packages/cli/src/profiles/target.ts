@@ -1,4 +1,4 @@
-/** Which cluster a command talks to: what was said most nearly to the command wins. */
+/** Selects the cluster that a command connects to. Options override environment variables, which override defaults. */
 import { DEFAULT_PROFILE, connectionOf, listProfiles, readProfile } from './profile-files.js';
 
 export interface TargetParts {

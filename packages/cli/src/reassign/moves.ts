@@ -1,6 +1,6 @@
 /**
- * Moves of replicas by a plan: how they begin, how far they are, and what bounds them meanwhile. Moving is the cluster's own
- * work, which goes on without the command that began it.
+ * Starts the replica moves in a plan, tracks their progress, and throttles them while they run. The cluster performs
+ * the moves, so they continue after the command exits.
  */
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin, OngoingReassignment, ReplicaLogDir, TopicDescription } from '@barnabas/client';

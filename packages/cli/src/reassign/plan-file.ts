@@ -1,4 +1,4 @@
-/** Plans of reassignments as files, in the format of Kafka's kafka-reassign-partitions, whose output is read too. */
+/** Reassignment plan files in the format of kafka-reassign-partitions. That tool's output is also accepted as input. */
 import { z } from 'zod';
 import { CliError } from '../errors.js';
 import { parseJson } from '../text/json-file.js';

@@ -1,7 +1,7 @@
 /**
- * What `--throttle` sets and verify removes, as Kafka's tool does: on each topic which replicas are
- * throttled (the leader's side where data comes from, the follower's where it goes to), on each broker
- * taking part how many bytes a second. Pure.
+ * The configuration that `--throttle` sets and verify removes, as in Kafka's tool. Each topic gets lists of throttled
+ * replicas (leader side for the sources, follower side for the destinations), and each participating broker gets a rate
+ * in bytes per second. Pure.
  */
 import type { AlterConfigOp, AlterConfigs } from '@barnabas/client';
 import type { PartitionReplicas } from '@barnabas/state/replicas';

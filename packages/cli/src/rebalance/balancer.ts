@@ -1,18 +1,19 @@
 /**
- * Which replicas and leaderships to move so that brokers are evenly loaded, for `barnabas rebalance`. Pure: the same loads
- * give the same moves.
+ * Selects the replica and leadership moves that balance broker load, for `barnabas rebalance`. Pure: the same loads
+ * always produce the same moves.
  *
- * A broker's load is fivefold: the share of its disk that logs take, the bytes a second that it writes for all its
- * replicas, those that it takes as a leader, and how many replicas and leaderships it has. An even cluster has each of them
- * within the tolerance of the mean on every broker.
+ * Broker load has five dimensions: the fraction of the disk used by logs, bytes per second written for all replicas,
+ * bytes per second received as a leader, the replica count and the leader count. A cluster is balanced when every
+ * broker is within the tolerance of the mean in every dimension.
  *
- * What holds of every result:
- *   BA1  a partition keeps its number of replicas, all on different brokers
- *   BA2  its replicas are spread over machines and racks no worse than before
- *   BA3  each change makes the cluster more even than it was; where none does, there is none
+ * Invariants:
+ *   BA1  a partition keeps its replica count, and its replicas are all on different brokers
+ *   BA2  its replicas are spread across machines and racks at least as well as before
+ *   BA3  every move improves the balance; if no move would, none is made
  *   BA4  no disk is filled beyond MAX_DISK
- *   BA5  no more bytes are copied than allowed
- * Of changes that gain much the same, those come first that spread a topic over more brokers.
+ *   BA5  the number of bytes copied stays within the limit
+ *
+ * Among moves with similar gains, those that spread a topic across more brokers are preferred.
  */
 import { machineOf } from '@barnabas/common';
 import type { PartitionReplicas, PlannedBroker } from '@barnabas/state/replicas';

@@ -1,4 +1,4 @@
-/** What each partition costs the brokers that have it: bytes of its log, and bytes a second that are written to it. */
+/** The load that each partition puts on its brokers: its log size, and its write rate in bytes per second. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, BrokerLogDirs, OffsetQuestion } from '@barnabas/client';
 import { machineOf } from '@barnabas/common';

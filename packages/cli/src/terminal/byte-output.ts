@@ -1,7 +1,6 @@
 /**
- * Standard output for many small pieces: gathers them into large chunks, and tells the writer when
- * to wait. A reader that went away (`| head`) is not an error: writing then does nothing, and
- * `closed` tells the command that the reader has gone.
+ * Buffers many small writes to standard output into large chunks, and signals backpressure to the writer. A closed pipe
+ * (`| head`) is not an error: further writes are ignored, and `closed` notifies the command.
  */
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';

@@ -1,4 +1,4 @@
-/** Colours for people: on a terminal, unless NO_COLOR is set (no-color.org) or the terminal has none. */
+/** Coloured output, enabled on a terminal that supports it unless NO_COLOR is set (no-color.org). */
 
 export type Colour = 'bold' | 'red' | 'green' | 'yellow';
 

@@ -1,4 +1,4 @@
-/** Asks before something is destroyed. Only a person at a terminal is asked, and nobody while `CI` is set. */
+/** Asks for confirmation before a destructive operation. Prompts only on a terminal, and never when `CI` is set. */
 import { createInterface } from 'node:readline';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** What Ctrl-C does to a wait. */
+/** Makes waits interruptible by Ctrl-C. */
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
 
 /** Resolves when the work is done or the signal is aborted, whichever is first; a failure behind that is dropped. */

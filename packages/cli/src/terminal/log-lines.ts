@@ -1,4 +1,4 @@
-/** The log of a long-running command for a person who watches it: lines in place of JSON, which programs get. */
+/** Formats the log of a long-running command as readable lines for interactive use. Programs receive JSON instead. */
 import { createPinoLogger } from '@barnabas/common/node';
 import type { PinoLoggerOptions } from '@barnabas/common/node';
 import type { Logger } from '@barnabas/common';

@@ -1,4 +1,4 @@
-/** The port of a long-running command for Kubernetes' probes and Prometheus: `--http`. */
+/** The `--http` port of a long-running command, which serves Kubernetes probes and Prometheus metrics. */
 import { parseAddress } from '@barnabas/common/config';
 import { startHttpServer } from '@barnabas/common/node';
 import type { HttpServer, MetricsPage } from '@barnabas/common/node';

@@ -1,4 +1,4 @@
-/** How far a long command is, on standard error, and only when a person watches it there. */
+/** A progress bar for long commands, drawn on standard error only if that is a terminal. */
 import type { Terminal } from './terminal.js';
 
 export interface ProgressBar {

@@ -1,4 +1,4 @@
-/** Lines that are drawn over each other on a terminal. Never more than the terminal has: what does not fit is counted. */
+/** Redraws lines in place on a terminal. Lines that exceed the terminal's height are omitted and shown as a count. */
 import type { Writable } from 'node:stream';
 
 const DEFAULT_ROWS = 24;

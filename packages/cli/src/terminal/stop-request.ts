@@ -1,4 +1,4 @@
-/** When a command that runs for long is to end. */
+/** Detects a request to stop a long-running command. */
 import type { Readable } from 'node:stream';
 import type { CommandContext } from '../command-context.js';
 

@@ -1,4 +1,4 @@
-/** Tables for people: aligned columns, no frames, so that they survive a narrow terminal and `awk`. */
+/** Human-readable tables. Columns are aligned and have no borders, which suits narrow terminals and `awk`. */
 import { stripVTControlCharacters } from 'node:util';
 
 type Row = readonly string[];

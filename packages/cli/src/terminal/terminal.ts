@@ -1,6 +1,6 @@
 /**
- * What a command sees of the process it runs in, so that tests can run commands in their own
- * process. Only processTerminal() touches `process`.
+ * A command's interface to its process, which lets tests run commands in-process. Only processTerminal() accesses
+ * `process`.
  */
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';

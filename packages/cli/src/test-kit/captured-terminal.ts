@@ -1,4 +1,4 @@
-/** A terminal whose output is kept, for running commands inside a test. */
+/** A terminal that captures its output, for running commands in tests. */
 import { PassThrough, Readable, Writable } from 'node:stream';
 import { main } from '../main.js';
 import type { MainDependencies } from '../main.js';

@@ -1,4 +1,4 @@
-/** Commands against a cluster in memory. */
+/** Runs commands against an in-memory cluster. */
 import { BarnabasClient } from '@barnabas/client';
 import type { ClientOptions } from '@barnabas/client';
 import { FakeCluster } from '@barnabas/client/testing';

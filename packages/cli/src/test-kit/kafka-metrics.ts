@@ -1,4 +1,7 @@
-/** Metrics of Apache Kafka's brokers, controllers, clients and streams, as its chapter on monitoring names them in JMX. */
+/**
+ * The JMX names of Apache Kafka's broker, controller, client and streams metrics, as listed in its monitoring
+ * documentation.
+ */
 export const KAFKA_METRICS: readonly string[] = `
   kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec,topic=x
   kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec,topic=x

@@ -1,6 +1,6 @@
 /**
- * As much of a Kubernetes API server as the operator needs: objects of any kind in namespaces, merge patches, conflicts,
- * finalizers, watches. It checks no schemas and no rights.
+ * A minimal Kubernetes API server for operator tests: namespaced objects of any kind, merge patches, conflicts,
+ * finalizers and watches. It does no schema validation or authorization.
  */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';

@@ -1,9 +1,10 @@
 /**
- * Lines of standard input as people, Windows and other programs write them, without changing what is no text.
+ * Splits standard input into lines. Handles input from users, Windows and other programs without altering binary data.
  *
- * Encoding `auto`: a byte order mark says that the input is text, in UTF-8 or UTF-16; the lines come out as UTF-8
- * without it. Without a mark, lines are the bytes that they are, except that a file whose first line is text and ends in CRLF
- * has CRLF as its line end. `binary`: the bytes that they are, always. Any other name: text in this encoding.
+ * With the encoding `auto`, a byte order mark identifies the input as UTF-8 or UTF-16 text, and lines are returned as
+ * UTF-8 without the mark. If there is no mark, lines are returned as raw bytes, except that CRLF is treated as the line
+ * ending if the first line is text and ends in CRLF. With `binary`, lines are always raw bytes. Any other name is the
+ * text encoding of the input.
  */
 import { isUtf8 } from 'node:buffer';
 import { TextEncodingError, TextReader, detectEncoding, encodingNamed } from '@barnabas/common/text';

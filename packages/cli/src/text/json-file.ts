@@ -1,4 +1,4 @@
-/** JSON that a person brings, checked against a schema: what is wrong is said in one line, with its place. */
+/** Validates user-supplied JSON against a schema, and reports an error in one line with its location. */
 import type { z } from 'zod';
 
 /** `refuse` makes the error from what is wrong. */

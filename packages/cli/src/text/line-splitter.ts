@@ -1,8 +1,8 @@
 /**
- * Cuts a stream of chunks into lines without decoding them: a line is any bytes, ended by a newline
- * or by the end of input. How the input is chunked makes no difference.
+ * Splits a stream of chunks into lines without decoding them. A line is any sequence of bytes that ends with a newline
+ * or the end of input. The result does not depend on chunk boundaries.
  *
- * A line within one chunk is a view of that chunk, so a chunk must not be reused by its giver.
+ * A line that lies within one chunk is a view of that chunk, so the caller must not reuse chunks.
  */
 
 const NEWLINE = 0x0a;

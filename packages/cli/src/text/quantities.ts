@@ -1,4 +1,4 @@
-/** Numbers for people. */
+/** Human-readable formatting of numbers. */
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'] as const;
 

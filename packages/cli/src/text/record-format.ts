@@ -1,12 +1,12 @@
 /**
- * How `consume` prints a record: a format string compiled once, or JSON. Values are copied as the
- * bytes they are; nothing is decoded unless it has to become JSON.
+ * Formats records for `consume`, as JSON or with a format string that is compiled once. Values are copied as raw bytes,
+ * and are decoded only for JSON output.
  *
- *   %t topic   %p partition   %o offset   %T timestamp (ms)   %k key   %v value   %h headers   %% a per cent
- *   %d which delivery it is, of a record that a share group delivers
+ *   %t topic   %p partition   %o offset   %T timestamp (ms)   %k key   %v value   %h headers   %% a percent sign
+ *   %d delivery count, for a record from a share group
  *   \n newline   \t tab   \r carriage return   \0 NUL   \xHH a byte   \\ a backslash
  *
- * A null key or value prints as nothing. Headers print as `key=value,key=value`.
+ * A null key or value prints as an empty string. Headers print as `key=value,key=value`.
  */
 import { toJsonRecord } from '@barnabas/protocol';
 import { UsageError } from '../errors.js';

@@ -1,8 +1,8 @@
 /**
- * What `produce` makes of a line: the inverse of record-format.ts. A line is a value, a key and a value, a JSON object
- * as `consume --format json` prints it, or fields with a text between them as in `consume --format`.
+ * Parses an input line of `produce` into a record; the inverse of record-format.ts. A line is a value, a key and a
+ * value, a JSON object as printed by `consume --format json`, or delimited fields as in `consume --format`.
  *
- * Readers throw a RecordInputError, which names the line and what to do, and nothing else.
+ * The parsers throw only RecordInputError, which gives the line and the remedy.
  */
 import { TIME_FORMS, parseTime } from '@barnabas/common/text';
 import { unescapeBytes } from './escapes.js';

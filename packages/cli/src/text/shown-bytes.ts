@@ -1,4 +1,4 @@
-/** Bytes in text for people: as text where they are UTF-8, in another form where not. */
+/** Formats bytes for display: as text if they are valid UTF-8, and in an alternative form otherwise. */
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 

@@ -1,4 +1,4 @@
-/** Points in time and durations, as people write and read them. */
+/** Parses and formats human-readable timestamps and durations. */
 export { parseDuration, parseMoment, parseSpan } from '@barnabas/common/text';
 
 const STEPS = [

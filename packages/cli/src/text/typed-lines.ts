@@ -1,4 +1,4 @@
-/** The first lines of standard input, typed or from a file in whatever encoding it says it has. For passwords. */
+/** Reads passwords from the first lines of standard input, either typed or from a file in the encoding it declares. */
 import { TextEncodingError, TextReader, linesOf } from '@barnabas/common/text';
 import { CliError } from '../errors.js';
 import type { Terminal } from '../terminal/terminal.js';

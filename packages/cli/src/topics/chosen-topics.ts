@@ -1,4 +1,4 @@
-/** The topics that names on the command line mean. A name with a character that topics cannot have is a pattern. */
+/** Resolves command-line names to topics. A name with a character that is illegal in topic names is a pattern. */
 import type { Admin, TopicDescription } from '@barnabas/client';
 import { listUserTopics } from '@barnabas/client/internals';
 import { CliError, UsageError } from '../errors.js';

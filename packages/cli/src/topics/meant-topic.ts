@@ -1,4 +1,4 @@
-/** Of a topic that does not exist: which one may have been meant. */
+/** Suggests the topic that the user may have meant when a topic does not exist. */
 import type { BarnabasClient } from '@barnabas/client';
 import { meantName } from '@barnabas/common/config';
 import { CliError, hasCode } from '../errors.js';

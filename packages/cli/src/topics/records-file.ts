@@ -1,4 +1,4 @@
-/** Which records to delete, in the format of Kafka's kafka-delete-records. Pure. */
+/** Parses a file that lists the records to delete, in the format of kafka-delete-records. Pure. */
 import { z } from 'zod';
 import { CliError } from '../errors.js';
 import { parseJson } from '../text/json-file.js';

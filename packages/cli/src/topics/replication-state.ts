@@ -1,4 +1,4 @@
-/** What is wrong with the replicas of a partition, as `topics describe` and `cluster health` count it. */
+/** Classifies a partition's replication problems for `topics describe` and `cluster health`. */
 import type { Admin, AdminCallOptions, PartitionDescription, TopicDescription } from '@barnabas/client';
 
 /** As Kafka counts: replicas that a reassignment adds are not missed yet. */

@@ -1,6 +1,6 @@
 /**
- * Finds the existing records that a configuration change would delete, and asks a person at a terminal first. The change
- * may be one of a topic, or of the brokers' defaults for all topics that do not set the key themselves.
+ * Finds the existing records that a configuration change would delete, and asks for confirmation on a terminal. The
+ * change can apply to one topic, or to a broker default that affects all topics that do not override the key.
  */
 import type { Admin, AlterConfigOp, ConfigEntry, ConfigResource } from '@barnabas/client';
 import type { CommandContext } from '../command-context.js';

@@ -1,4 +1,4 @@
-/** Echoes retention settings in words, so that a slip shows at once: `retention.ms=6M` is six minutes, not six months. */
+/** Echoes retention settings in words to make mistakes obvious: `retention.ms=6M` is six minutes, not six months. */
 import type { AlterConfigOp } from '@barnabas/client';
 import { typedAssignment } from '@barnabas/common/text';
 import type { CommandContext } from '../command-context.js';

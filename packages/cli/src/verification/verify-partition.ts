@@ -1,6 +1,6 @@
 /**
- * Reads the replicas of one partition side by side, as fast as the slowest, and compares each follower with the leader.
- * How a replica is read comes from outside.
+ * Reads the replicas of a partition in parallel, at the pace of the slowest, and compares each follower with the
+ * leader. The caller supplies the function that reads a replica.
  */
 import type { ReplicaBatches } from '@barnabas/client';
 import { CliError, hasCode } from '../errors.js';
