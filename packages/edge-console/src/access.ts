@@ -1,4 +1,4 @@
-/** What the console reaches of the gateway on behalf of one caller. */
+/** The console's access to the gateway on behalf of one caller. */
 import { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';

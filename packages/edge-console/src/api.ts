@@ -1,7 +1,7 @@
 /**
- * What the console's page asks for and changes, by name: GET and POST /console/api/NAME. All of it goes over the public
- * API as the caller, so that it shows and does what the caller may. Parts that a caller may not see, or that do not
- * answer now, say so in their place (`Part`), and the rest stands.
+ * The named queries and mutations of the console page: GET and POST /console/api/NAME. Each calls the public API as the
+ * caller, so the caller's permissions apply. A section that is forbidden or currently unavailable reports its own error
+ * (`Part`), and the rest of the response is unaffected.
  */
 import * as access from './api/access-rules.js';
 import * as activity from './api/activity.js';

@@ -1,6 +1,7 @@
 /**
- * Keys and values by their registered schemas, as JSON beside the bytes. Of a search those of the topic's own subjects are
- * loaded before, so that reading waits for nothing; of a single record, its own.
+ * Decodes keys and values with their registered schemas, to show JSON alongside the bytes. A search preloads the
+ * schemas of the topic's own subjects, so that reading never waits for one. For a single record, the schemas that it
+ * references are loaded.
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { stringifyJson } from '@barnabas/protocol';

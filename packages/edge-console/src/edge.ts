@@ -1,4 +1,4 @@
-/** The console as a part of a node. */
+/** Runs the console as part of a node. */
 import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
 import type { ConsoleConfig } from './config.js';
 import { RecentChanges } from './recent-changes.js';

@@ -1,4 +1,4 @@
-/** The page's own files: the same for everyone, and nothing of the cluster is in them. */
+/** The console's static files. They are the same for all users and contain no cluster data. */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 

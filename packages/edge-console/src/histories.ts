@@ -1,6 +1,6 @@
 /**
- * Histories of all brokers as one: what is counted is added up, and of what is looked at the highest value counts, as a group
- * that has moved was seen by two coordinators. Gaps are null: JSON has no NaN.
+ * Merges the histories of all brokers. Counters are summed. Gauges take the maximum, because a group that has moved is
+ * reported by two coordinators. Gaps are null, because JSON has no NaN.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { CallerView } from './access.js';

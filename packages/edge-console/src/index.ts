@@ -1,4 +1,4 @@
-/** The console: pages in the browser that show and change a cluster. */
+/** The console: a web UI for viewing and managing a cluster. */
 import { defineEdge } from '@barnabas/edge';
 import { consoleConfig } from './config.js';
 

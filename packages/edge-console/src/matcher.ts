@@ -1,4 +1,4 @@
-/** Whether a record is one that a search of the console looks for, and what of it can be columns. */
+/** Tests whether a record matches a console search, and extracts the fields that can be shown as columns. */
 import { MAX_NESTING, isJsonTooDeep } from '@barnabas/common/text';
 import { parseJson } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';

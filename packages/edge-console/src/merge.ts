@@ -1,9 +1,9 @@
 /**
- * Records of several partitions in one order, by time, while the partitions are still being read. Pure.
+ * Merges the records of several partitions in timestamp order while the partitions are still being read. Pure.
  *
- * A record is given once no partition can have one that comes before it: each cursor knows at what time its reading has
- * stopped. Nothing says which of the records of one time came first: the partitions take turns, those with more of them
- * more often.
+ * A record is emitted once no partition can yield one that precedes it; each cursor tracks the timestamp that it has
+ * read up to. Records with equal timestamps have no defined order, so the partitions are interleaved, weighted by how
+ * many such records each has.
  */
 import type { ShownRecord } from './shapes.js';
 

@@ -1,4 +1,6 @@
-/** What the console's pages and changes are made of. A change's body is checked before the change is made. */
+/**
+ * Building blocks for the console's pages and mutations. A mutation's request body is validated before it is applied.
+ */
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { z } from 'zod';
 import type { Parameters } from '@barnabas/edge/http';

@@ -1,9 +1,9 @@
 /**
- * What has changed in the cluster lately, in words for the console's first page: topics, their settings, brokers. Kept in
- * memory since this gateway knows the cluster. A publisher of the metadata log.
+ * Describes recent changes to topics, topic configuration and brokers for the console's overview page. It is a metadata
+ * log publisher, and keeps in memory the changes since this gateway first loaded the cluster's metadata.
  *
- * Changes that come together, as a thousand new topics do, are one entry for each kind. Values of brokers' settings are
- * not told: some are secret.
+ * Changes that arrive together, such as a thousand new topics, produce one entry per kind. Broker configuration values
+ * are omitted, because some are secret.
  */
 import type { Clock } from '@barnabas/common';
 import { isSupportTopic } from '@barnabas/client/internals';

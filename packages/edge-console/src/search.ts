@@ -1,12 +1,12 @@
 /**
- * Reads and searches a topic's records for the console, the newest or the oldest first, until it has as many as are
- * wanted, everything is read, or the caller stops it.
+ * Reads and searches a topic's records for the console, newest or oldest first, until it has found the requested
+ * number, has read everything, or is cancelled by the caller.
  *
- * Partitions are read in windows that grow, from the end where the search begins, and merge.ts puts what is found in one
- * order by time. Only partitions that may have what comes next are read on. What is told of a partition is always a run
- * without holes; where the search stops, `next` says how to go on.
+ * Partitions are read in growing windows from the end at which the search starts, and merge.ts orders the matches by
+ * timestamp. Reading continues only in partitions that may hold the next result. The results for a partition always
+ * cover a contiguous range, and when the search stops, `next` gives the position from which to resume.
  *
- * Memory: of a window no more records are kept than are wanted, each cut to its preview.
+ * To bound memory, a window retains at most the requested number of records, each truncated to its preview.
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';

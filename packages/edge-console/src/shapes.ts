@@ -1,4 +1,7 @@
-/** Records as JSON for the console: text stays text, anything else is hexadecimal, and long values are cut unless all is asked for. */
+/**
+ * Converts records to JSON for the console. Text is kept as text, other data is shown in hexadecimal, and long values
+ * are truncated unless the full value is requested.
+ */
 import { isUtf8 } from 'node:buffer';
 import type { v1 } from '@barnabas/protocol';
 import type { Decode, Decoded } from './decoding.js';

@@ -1,13 +1,13 @@
 /**
- * The console over HTTP: its files, and the JSON behind them.
+ * Serves the console's static files and JSON API over HTTP.
  *
  *   GET  /console/                the page
- *   GET  /console/api/NAME?…      one answer (api.ts)
- *   GET  /console/api/messages?…  a line of JSON for each piece of news (search.ts); closing the connection stops it
- *   POST /console/api/NAME        a change, as JSON (api.ts)
+ *   GET  /console/api/NAME?…      a query (api.ts)
+ *   GET  /console/api/messages?…  one JSON line per search update (search.ts); closing the connection stops the search
+ *   POST /console/api/NAME        a mutation, as JSON (api.ts)
  *
- * In this order: http/guards.ts refuses what other sites ask for; files are given to anyone; then the caller is settled, and
- * every answer and change is made as that caller (access.ts).
+ * First, http/guards.ts rejects cross-site requests. Static files are then served without authentication. For any other
+ * request the caller is identified, and the query or mutation runs as that caller (access.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpSite } from '@barnabas/common/node';

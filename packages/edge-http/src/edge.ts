@@ -1,4 +1,4 @@
-/** Records and SQL over HTTP as a part of a node. */
+/** Runs the HTTP API for records and SQL as part of a node. */
 import type { Edge, EdgeParts } from '@barnabas/edge';
 import { HttpApi } from './http-api.js';
 

@@ -1,14 +1,14 @@
 /**
- * Records and SQL over plain HTTP, for callers without gRPC: webhooks, scripts, functions at the edge.
+ * Records and SQL over plain HTTP, for callers without gRPC, such as webhooks, scripts and edge functions.
  *
- *   POST /v1/topics/TOPIC/records             the body is the value of one record; ?key=K&partition=N
- *   POST … content-type: application/x-ndjson  a record as JSON on each line
- *   GET  /v1/topics/TOPIC/records             records as such lines, to the present end or ?limit=N; with ?follow=true also
- *                                             new ones, until the caller closes the connection
- *   POST /v1/sql                              the body has statements; each row, and each message, is a line of JSON
+ *   POST /v1/topics/TOPIC/records              the body is the value of one record; ?key=K&partition=N
+ *   POST … content-type: application/x-ndjson  one JSON record per line
+ *   GET  /v1/topics/TOPIC/records              returns records in the same format, up to the current end or ?limit=N;
+ *                                              ?follow=true also streams new records until the caller disconnects
+ *   POST /v1/sql                               the body contains statements; each row or message is one JSON line
  *
- * Callers are who they are over gRPC, with its access rules and quotas (local-server.ts), and requests that another site
- * makes a browser send are refused (guards.ts).
+ * Callers have the same identities, ACLs and quotas as over gRPC (local-server.ts). Cross-site browser requests are
+ * rejected (guards.ts).
  */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';

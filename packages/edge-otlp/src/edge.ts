@@ -1,4 +1,4 @@
-/** OTLP as a part of a node. */
+/** Runs the OTLP receiver as part of a node. */
 import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
 import type { OtlpConfig } from './config.js';
 import { otlpServices, servedSignals } from './otlp-service.js';

@@ -1,4 +1,4 @@
-/** What OpenTelemetry's programs send, as records. */
+/** Stores OpenTelemetry exports as records. */
 import { defineEdge } from '@barnabas/edge';
 import { otlpConfig } from './config.js';
 

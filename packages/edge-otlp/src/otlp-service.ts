@@ -1,10 +1,11 @@
 /**
- * OTLP's services: writes what OpenTelemetry's SDKs and collectors export to the topics of the configuration, by calls of
- * the caller, so that access rules and quotas are those of a producer. A service whose topic is empty is not served.
+ * The OTLP services, which write exports from OpenTelemetry SDKs and collectors to the configured topics. They produce
+ * as the caller, so producer ACLs and quotas apply. A service is disabled if its topic name is empty.
  *
- * An export succeeds once all of it is acknowledged by acks=all. A record that is too large for its topic is divided. What
- * is refused for good is counted in `partial_success`. Errors: those of LogService/Produce, for the whole export when
- * nothing was written, and when a part may succeed later: it is to be sent again as a whole, and may be there twice then.
+ * An export succeeds once all of it is acknowledged with acks=all. A record that is too large for its topic is split.
+ * Permanently rejected data is counted in `partial_success`. The whole export fails with a LogService/Produce error if
+ * nothing was written, or if any part failed with a retriable error. The client must then resend the whole export,
+ * which can create duplicates.
  */
 import type { Clock } from '@barnabas/common';
 import { timeToTry } from '@barnabas/log-service';

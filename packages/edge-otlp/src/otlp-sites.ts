@@ -1,7 +1,7 @@
 /**
- * OTLP over HTTP: POST /v1/logs, /v1/metrics and /v1/traces, in Protocol Buffers or JSON, plain or in gzip. Each is a call
- * of the service (otlp-service.ts) by the caller who is let in by local-server.ts. Requests that another site makes a
- * browser send are refused (guards.ts). Failures are a google.rpc.Status in the encoding of the request.
+ * OTLP over HTTP: POST /v1/logs, /v1/metrics and /v1/traces, in Protocol Buffers or JSON, optionally gzipped. Each
+ * request calls the service (otlp-service.ts) as the caller that local-server.ts authenticated. Cross-site browser
+ * requests are rejected (guards.ts). Errors are returned as a google.rpc.Status in the request's encoding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { promisify } from 'node:util';

@@ -1,6 +1,6 @@
 /**
- * Telemetry as records, in the form of the OpenTelemetry Collector's Kafka exporter: a record for each request; with keys
- * one for each trace, or for each resource of logs and metrics.
+ * Converts telemetry to records in the format of the OpenTelemetry Collector's Kafka exporter: one record per request
+ * or, when keys are enabled, one per trace, or one per resource for logs and metrics.
  */
 import { createHash } from 'node:crypto';
 import { otlp } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** The scaler as a part of a node. */
+/** Runs the KEDA scaler as part of a node. */
 import type { Edge, EdgeParts } from '@barnabas/edge';
 import { ScalerService } from './scaler-service.js';
 

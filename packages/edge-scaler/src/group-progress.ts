@@ -1,4 +1,4 @@
-/** Asks, with the rights of a caller, how far a group is in each partition that a trigger is about. */
+/** Fetches a group's progress in each partition that a trigger covers, using the caller's permissions. */
 import { BarnabasError, errorFromProto, errorNameOf, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel } from '@barnabas/rpc';
 import type { PartitionState } from './lag.js';

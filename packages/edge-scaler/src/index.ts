@@ -1,4 +1,4 @@
-/** What KEDA asks: how many workers the consumers of a group need. */
+/** An external scaler that reports to KEDA how many workers a group needs. */
 import { defineConfig } from '@barnabas/common/config';
 import { defineEdge } from '@barnabas/edge';
 

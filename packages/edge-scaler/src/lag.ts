@@ -1,4 +1,4 @@
-/** How much work there is for workers, from what is known of each partition. Pure. */
+/** Computes the backlog for workers from the state of each partition. Pure. */
 import type { Trigger } from './trigger.js';
 
 export interface PartitionState {

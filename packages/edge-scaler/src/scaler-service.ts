@@ -1,9 +1,10 @@
 /**
- * externalscaler.ExternalScaler: tells KEDA how many workers the consumers of a group need. All is asked by calls of the
- * caller, so access rules decide what it learns.
+ * externalscaler.ExternalScaler: reports to KEDA how many workers a group needs. All requests are made as the caller,
+ * so ACLs determine what it can see.
  *
- * Errors: INVALID_REQUEST for metadata that are wrong, those of what is asked (TOPIC_AUTHORIZATION_FAILED,
- * UNKNOWN_TOPIC_OR_PARTITION, COORDINATOR_NOT_AVAILABLE and the like). KEDA then keeps the workers that there are.
+ * Errors: INVALID_REQUEST for invalid trigger metadata, and the errors of the underlying requests (such as
+ * TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION and COORDINATOR_NOT_AVAILABLE). On an error, KEDA keeps the
+ * current number of workers.
  */
 import { BarnabasError, keda, toBarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';

@@ -1,7 +1,7 @@
 /**
- * The metadata of a KEDA trigger: what is measured, and how much of it a worker takes. Keys, defaults and refusals are
- * those of KEDA's trigger for Apache Kafka, so that a manifest moves by its trigger's type and address. New here are
- * `shareGroup`, and several topics with commas between them.
+ * Parses the metadata of a KEDA trigger: what to measure, and the target value per worker. Keys, defaults and
+ * validation match KEDA's Apache Kafka trigger, so migrating a manifest only requires changing the trigger's type and
+ * address. `shareGroup` and comma-separated topic lists are extensions.
  */
 import { BarnabasError } from '@barnabas/protocol';
 

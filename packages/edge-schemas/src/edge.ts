@@ -1,4 +1,4 @@
-/** The schema registry as a part of a node. */
+/** Runs the schema registry as part of a node. */
 import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
 import { SCHEMAS_TOPIC } from '@barnabas/edge/local-server';
 import { schemaService, SchemaRegistry } from '@barnabas/schemas/registry';

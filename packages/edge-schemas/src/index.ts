@@ -1,4 +1,6 @@
-/** The schema registry for clients. Over gRPC it is always there: those of all languages encode by it. */
+/**
+ * The schema registry for clients. It is always available over gRPC, because clients in all languages encode with it.
+ */
 import { defineEdge } from '@barnabas/edge';
 import { schemasConfig } from './config.js';
 

@@ -1,4 +1,4 @@
-/** SQL as a part of a node: over gRPC, and at postgres.listener. */
+/** Runs SQL as part of a node, over gRPC and on postgres.listener. */
 import type { Edge, EdgeParts, EdgePort, EdgeSettings } from '@barnabas/edge';
 import { accessOf, SQL_TOPIC } from '@barnabas/edge/local-server';
 import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/edge/local-server';

@@ -1,4 +1,4 @@
-/** SQL for clients. It is always there: where it is off, clients are told which gateway to ask. */
+/** SQL for clients. This edge is always loaded: where SQL is disabled, it tells clients which gateway to use. */
 import { defineEdge } from '@barnabas/edge';
 import { sqlConfig } from './config.js';
 

@@ -1,6 +1,6 @@
 /**
- * SqlService: statements of callers, each run with the caller's rights, and queries that are kept running. Behind it stands
- * @barnabas/sql; this file connects it with callers, with access rules, and with the node's own clients.
+ * SqlService: runs each statement with its caller's permissions, and runs persistent queries. The engine is
+ * @barnabas/sql; this file connects it to callers, ACLs and the node's own clients.
  */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';

@@ -1,4 +1,7 @@
-/** An edge as its package exports it, and a node's list holds it: its name, its configuration keys, and the way to its code. */
+/**
+ * The definition that an edge's package exports and a node registers: its name, its configuration keys, and a loader
+ * for its code.
+ */
 import type { Assignments, ConfigDefinition, ConfigKeys, ValuesOf } from '@barnabas/common/config';
 import type { Edge, EdgeParts, MakeEdge } from './edge.js';
 

@@ -1,11 +1,13 @@
 /**
- * An edge: a front end or feature beside the log, such as the console. It reaches the cluster as its clients do, so the
- * log needs none and goes on when one fails. Each is a package of its own, and exports an EdgeDefinition (definition.ts).
+ * An edge is a front end or feature built on the log, such as the console. It accesses the cluster as a client does, so
+ * the log depends on no edge and keeps running if one fails. Each edge is a separate package that exports an
+ * EdgeDefinition (definition.ts). Its lifecycle is:
  *
- *   load     only where the configuration has the edge on
- *   make     with the gateway, which serves `services` and `sites`
- *   start    once the cluster is known
- *   stop     before the log stops; close: after it has answered all that it took in
+ *   load     only if the configuration enables the edge
+ *   make     together with the gateway, which serves `services` and `sites`
+ *   start    once the cluster's metadata is known
+ *   stop     before the log stops
+ *   close    after the log has responded to all requests that it accepted
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Address, NamedAddress } from '@barnabas/common/config';

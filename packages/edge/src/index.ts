@@ -1,4 +1,7 @@
-/** The interface of edges (edge.ts), light enough for every command: `local-server` and `http` have what their code needs besides. */
+/**
+ * The edge interface (edge.ts), small enough for every command to load. `local-server` and `http` export the additional
+ * code that edge implementations need.
+ */
 export * from './definition.js';
 export type * from './edge.js';
 export { httpApiKeys } from './shared-keys.js';

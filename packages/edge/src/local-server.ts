@@ -1,4 +1,7 @@
-/** The way into a node, as its callers have it: all that an edge reaches of the cluster it reaches by calls through here. */
+/**
+ * The entry point to a node's services, with the same access that clients have. Edges make all their calls to the
+ * cluster through it.
+ */
 export { LocalServer, LOCAL_ADDRESS, accessOf } from '@barnabas/handlers';
 export type { Admitted, CallerAccess, HttpCaller, PortAccess } from '@barnabas/handlers';
 /** Topics that edges of all nodes share. */

@@ -1,9 +1,9 @@
 /**
- * The authority that signs certificates of users, in a Secret with `tls.crt`, `tls.key` and `ca.crt`. Nodes trust `ca.crt`
- * at listeners for clients alone: whom it signs is no node.
+ * The CA that signs user certificates, stored in a Secret with `tls.crt`, `tls.key` and `ca.crt`. Nodes trust `ca.crt`
+ * only on client listeners, so a certificate that it signs cannot identify a node.
  *
- * The operator makes the Secret where there is none, and then also renews the authority: its key stays, so that every
- * certificate stays good.
+ * If the Secret does not exist, the operator creates it, and in that case also renews the CA. Renewal keeps the key, so
+ * all issued certificates remain valid.
  */
 import { X509Certificate } from 'node:crypto';
 import { makeAuthority } from '@barnabas/auth';

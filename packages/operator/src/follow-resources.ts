@@ -1,6 +1,6 @@
 /**
- * All resources of one kind, kept current by list and watch. Whatever goes wrong with a watch ends in a new list: a
- * version that the server has forgotten (410 Gone), a server that restarts, a connection that is silent.
+ * Keeps a current view of all resources of one kind with list and watch. Any watch failure triggers a new list: an
+ * expired resource version (410 Gone), a server restart, or a silent connection.
  */
 import { growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger } from '@barnabas/common';

@@ -1,4 +1,4 @@
-/** The operator for Kubernetes. */
+/** The Kubernetes operator. */
 export { customResources } from './core/index.js';
 export { KubernetesApi, KubernetesError } from './kubernetes-api.js';
 export type { KubernetesServer } from './kubernetes-api.js';

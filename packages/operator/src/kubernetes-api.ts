@@ -1,6 +1,6 @@
 /**
- * Requests to a Kubernetes API server, over HTTPS with a service account's token. Knows paths, JSON and errors, and
- * nothing of what the resources mean.
+ * A client for the Kubernetes API server, over HTTPS with a service account token. It handles paths, JSON and errors,
+ * and does not interpret resources.
  */
 import { Agent, request } from 'node:https';
 import type { IncomingMessage } from 'node:http';

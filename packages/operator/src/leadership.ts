@@ -1,4 +1,4 @@
-/** Elects one operator of a cluster through a Lease, with the times of client-go's leader election. */
+/** Elects one active operator per cluster through a Lease, with the same timings as client-go's leader election. */
 import { setMaxListeners } from 'node:events';
 import type { Clock, Logger } from '@barnabas/common';
 import { mayTake, seeLease, takenLease } from './core/index.js';

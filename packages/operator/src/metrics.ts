@@ -1,4 +1,4 @@
-/** What the operator tells Prometheus. */
+/** The operator's Prometheus metrics. */
 import type { Metrics, Sample } from '@barnabas/common';
 
 /** `read` gives the resources by kind and readiness; nothing while another operator works. */

@@ -1,6 +1,6 @@
 /**
- * The operator: follows the custom resources of a namespace and keeps a cluster as they declare it, on each change and
- * regularly. One of several works at a time.
+ * The operator watches the custom resources in a namespace and reconciles a cluster with them, on every change and
+ * periodically. Only one operator instance is active at a time.
  */
 import type { Clock, Logger, Metrics, Sample } from '@barnabas/common';
 import type { Target } from '@barnabas/state';

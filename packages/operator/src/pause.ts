@@ -1,4 +1,4 @@
-/** Waits that an abort ends. */
+/** Abortable waits. */
 import { setTimeout as wait } from 'node:timers/promises';
 
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {

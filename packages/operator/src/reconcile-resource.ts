@@ -1,6 +1,7 @@
 /**
- * Brings the cluster to what one resource declares, and says in its status how that went. A finalizer is on a resource
- * only while its deletion must delete something in the cluster: without the operator it could not go.
+ * Reconciles the cluster with one resource, and records the result in the resource's status. A resource has a finalizer
+ * only while deleting it must also delete something in the cluster, because a finalizer blocks deletion when the
+ * operator is not running.
  */
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';

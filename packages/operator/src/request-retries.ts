@@ -1,4 +1,4 @@
-/** Decides when a request to the API server is repeated, by the rules of client-go. */
+/** Decides when to retry a request to the API server, following the rules of client-go. */
 import { pause } from './pause.js';
 
 /** An error response of the API server. */

@@ -1,6 +1,6 @@
 /**
- * The certificate with which a user logs in, as Strimzi issues it: `ca.crt`, `user.crt`, `user.key`, `user.p12` and
- * `user.password` in the user's Secret. It is renewed once a third of its time is left.
+ * A user's client certificate, in Strimzi's layout: `ca.crt`, `user.crt`, `user.key`, `user.p12` and `user.password` in
+ * the user's Secret. It is renewed when a third of its validity period remains.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { makeCertificate, makeKeystore } from '@barnabas/auth';

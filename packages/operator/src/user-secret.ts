@@ -1,4 +1,4 @@
-/** The Secret with which a user logs in: what is in it is made here, and kept there alone. */
+/** The Secret that holds a user's credentials. They are generated here and stored only in the Secret. */
 import { randomBytes } from 'node:crypto';
 import type { Resource } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';

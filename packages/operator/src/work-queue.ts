@@ -1,6 +1,6 @@
 /**
- * Names of work that is due, each once, in the order of their times. What fails comes again, later each time. Nothing is
- * given out twice at a time: what is added while it is worked on comes again afterwards.
+ * A deduplicating queue of named work items, ordered by due time. Failed items are retried with increasing backoff. An
+ * item is never processed concurrently: if it is added while in progress, it runs again afterwards.
  */
 
 interface Due {

@@ -1,4 +1,4 @@
-/** A statement that cannot be run as it is written, with the place in its text. */
+/** The error for an invalid statement, with the position in the statement's text. */
 import { BarnabasError } from '@barnabas/protocol';
 
 /** What a statement names and is not there, or a value that is none of its type: for callers that must tell these apart. */

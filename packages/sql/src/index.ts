@@ -1,4 +1,4 @@
-/** SQL over topics, for nodes: docs/sql.md tells what it can do. */
+/** SQL over topics, for use by nodes. See docs/sql.md for the supported features. */
 export type { Answer } from './engine/answer.js';
 export type { Caller } from './engine/caller.js';
 export { constantQuery } from './engine/constant-query.js';

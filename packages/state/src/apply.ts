@@ -1,6 +1,7 @@
 /**
- * Brings a cluster to what documents declare: each object for itself, so that one that fails holds up no other. Deletes
- * nothing unless it is told to prune, and then only what an earlier run has made.
+ * Reconciles a cluster with the state that documents declare. Objects are applied independently, so one failure does
+ * not block the others. Nothing is deleted unless pruning is requested, and pruning deletes only objects that an
+ * earlier run created.
  */
 import { carryOut, validate } from './cluster/carry-out.js';
 import { MadeObjects } from './cluster/made-objects.js';

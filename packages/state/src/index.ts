@@ -1,4 +1,4 @@
-/** Declared state: what a cluster is to have, from documents or from Kubernetes, and what brings it there. */
+/** Declared state: the desired state of a cluster, from documents or Kubernetes, and the code that applies it. */
 export { applyDeclared } from './apply.js';
 export type { ApplyOptions, Outcome } from './apply.js';
 export { readDocuments } from './documents/read-documents.js';

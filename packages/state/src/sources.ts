@@ -1,6 +1,6 @@
 /**
- * Passwords, schemas and statements that a declaration only points to, put into the place of where they are. What a file, a variable
- * or a Secret is, differs between `apply` and the operator, and comes from outside.
+ * Replaces a declaration's references to passwords, schemas and statements with their contents. The caller supplies the
+ * lookup of files, variables and Secrets, which differs between `apply` and the operator.
  */
 import { linesOf } from '@barnabas/common/text';
 import { isCertified } from './core/index.js';

@@ -1,4 +1,4 @@
-/** Formats bytes for display: as text if they are valid UTF-8, and in an alternative form otherwise. */
+/** Formats bytes for display: as quoted text if they are valid UTF-8, and in hexadecimal otherwise. */
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 

@@ -1,4 +1,4 @@
-/** Users with their passwords, access rules, and quotas. */
+/** Console API for users and their passwords, ACLs and quotas. */
 import { ruleKey } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential, SCRAM_MECHANISMS } from '@barnabas/rpc';

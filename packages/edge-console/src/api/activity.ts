@@ -1,6 +1,6 @@
 /**
- * What goes on in the cluster, for the first page: traffic, disks, the busiest topics, the groups that are furthest behind,
- * and what has changed. Brokers keep the figures (HistoryService), so there is something to see when the page opens.
+ * Cluster activity for the overview page: traffic, disk usage, the busiest topics, the groups with the most lag, and
+ * recent changes. Brokers retain the history (HistoryService), so data is available as soon as the page opens.
  */
 import { paceVerdict } from '@barnabas/client';
 import { supportTopicsAmong } from '@barnabas/client/internals';

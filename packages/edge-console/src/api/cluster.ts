@@ -1,4 +1,4 @@
-/** The cluster as a whole, its brokers and controllers, and its links to other clusters. */
+/** Console API for the cluster, its brokers and controllers, and its links to other clusters. */
 import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, TopicDescription } from '@barnabas/client';
 import { supportTopicsAmong } from '@barnabas/client/internals';

@@ -1,4 +1,4 @@
-/** Configurations of topics and brokers, and what a change of one looks like. */
+/** Topic and broker configurations, and the format of a configuration change. */
 import type { Admin } from '@barnabas/client';
 import { humanValue, typedValues } from '@barnabas/common/text';
 import { z } from 'zod';

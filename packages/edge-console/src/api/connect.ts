@@ -1,6 +1,6 @@
 /**
- * Connectors, over the REST interface of Connect's workers (Kafka's). That interface has no access control, so the
- * console asks for rights on the cluster: Describe to see connectors, Alter to change them.
+ * Console API for connectors, through the Kafka Connect REST API of the workers. That API has no access control, so the
+ * console requires permissions on the cluster: Describe to view connectors and Alter to change them.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';

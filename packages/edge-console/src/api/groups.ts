@@ -1,4 +1,4 @@
-/** Consumer groups with their lag, resets of their offsets, and the streams applications among them. */
+/** Console API for consumer groups: lag, offset resets, and the groups that are streams applications. */
 import { paceVerdict, whyBehind } from '@barnabas/client';
 import type { Admin, OffsetSpec } from '@barnabas/client';
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';

@@ -1,4 +1,4 @@
-/** Runs the work of each item, at most `atOnce` at a time; the results are in the order of the items. */
+/** Runs a task for each item, at most `atOnce` concurrently. Results are returned in the order of the items. */
 export async function inTurns<T, R>(
   items: readonly T[],
   atOnce: number,

@@ -1,4 +1,4 @@
-/** Share groups, which queues are kept as: depth, consumers, and dead letters sent back. */
+/** Console API for queues, which are share groups: queue depth, consumers, and redriving dead letters. */
 import type { Admin, ShareGroupDescription } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-/** Single records: one shown as a whole, and one written by hand. */
+/** Console API for viewing one record in full and for producing one record manually. */
 import { createHash } from 'node:crypto';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { z } from 'zod';

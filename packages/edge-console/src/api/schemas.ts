@@ -1,4 +1,4 @@
-/** Subjects of the schema registry, and the versions of one. */
+/** Console API for schema registry subjects and their versions. */
 import { part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 

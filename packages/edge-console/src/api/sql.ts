@@ -1,4 +1,4 @@
-/** SQL, as `barnabas sql` runs it: statements and what they answer, as far as a page can show it. */
+/** Runs SQL statements as `barnabas sql` does, and returns as much of the results as a page can show. */
 import type { SqlColumn } from '@barnabas/client';
 import { stringifyJson } from '@barnabas/protocol';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-/** Topics: their partitions' health, their configuration and their groups; made, changed and deleted. */
+/** Console API for topics: shows partition health, configuration and groups, and creates, alters and deletes topics. */
 import { listEachOffset, offlineReason } from '@barnabas/client';
 import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from '@barnabas/client';
 import { supportTopicsAmong } from '@barnabas/client/internals';

@@ -1,4 +1,4 @@
-/** Transactions: which there are, which hang, and how an operator ends them. */
+/** Console API for transactions: lists them, finds hanging ones, and lets an operator end them. */
 import { z } from 'zod';
 import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';

@@ -1,8 +1,9 @@
 /**
- * Statements about the connection itself: transaction blocks, settings, cursors. Programs send most of them by themselves.
+ * Statements that affect the connection itself: transaction blocks, settings and cursors. Client programs send most of
+ * them automatically.
  *
- * What SQL does over topics is done at once: a transaction block groups nothing, and statements that write are refused in it,
- * as a ROLLBACK could not take them back.
+ * SQL statements on topics take effect immediately, so a transaction block provides no atomicity. Writes are rejected
+ * inside a block, because ROLLBACK could not undo them.
  */
 import { copied, copyOf } from './copy.js';
 import { PostgresError, SQLSTATE } from './errors.js';

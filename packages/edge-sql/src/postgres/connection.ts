@@ -1,8 +1,8 @@
 /**
- * One connection, from its first bytes on: it may ask for TLS, or to cancel the statement of another one; then it says who
- * it is, logs in, and is served by its session.
+ * The lifecycle of one connection. The client may first request TLS, or the cancellation of another connection's
+ * statement. It then identifies itself and authenticates, after which its session takes over.
  *
- * Invariant: where the listener has TLS, nobody is served without it, unless barnabas.ssl.mode lets them.
+ * Invariant: a TLS listener serves no plaintext client, unless barnabas.ssl.mode allows it.
  */
 import type { Socket } from 'node:net';
 import type { Clock, Logger, Timers } from '@barnabas/common';

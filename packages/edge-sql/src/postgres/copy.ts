@@ -1,6 +1,4 @@
-/**
- * COPY (SELECT …) TO STDOUT, and COPY table TO STDOUT, by which programs export many rows: as text with tabs, or as CSV.
- */
+/** COPY (SELECT …) TO STDOUT and COPY table TO STDOUT, for bulk export as tab-separated text or CSV. */
 import { PostgresError, SQLSTATE } from './errors.js';
 import { copyData, copyOut } from './messages.js';
 import type { Run, Step } from './run.js';

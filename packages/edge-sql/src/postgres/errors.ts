@@ -1,4 +1,4 @@
-/** Errors as PostgreSQL's clients know them: each has an SQLSTATE, by which programs decide what to do. */
+/** Errors in PostgreSQL's format. Each has an SQLSTATE code, which clients use to decide how to handle it. */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError, ErrorName } from '@barnabas/protocol';
 

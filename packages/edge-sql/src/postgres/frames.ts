@@ -1,8 +1,8 @@
 /**
- * Cuts what a client sends into messages, and reads their fields.
+ * Splits a client's byte stream into messages, and reads their fields.
  *
- *   first messages   length int32, which counts itself | body
- *   all others       type byte1 | length int32, which counts itself | body
+ *   startup messages   length int32 (including itself) | body
+ *   all others         type byte1 | length int32 (including itself) | body
  */
 import { PostgresError, SQLSTATE } from './errors.js';
 

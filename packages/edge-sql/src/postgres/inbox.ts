@@ -1,6 +1,6 @@
 /**
- * Messages of one connection, in their order. They are read while a statement runs, up to a limit, so that the end of the
- * connection is seen at once.
+ * The ordered queue of a connection's incoming messages. Reading continues up to a limit while a statement runs, so
+ * that a disconnect is detected immediately.
  */
 import type { Socket } from 'node:net';
 import { Frames } from './frames.js';

@@ -1,8 +1,8 @@
 /**
- * How a client proves who it is: by SCRAM-SHA-256, or by a password over TLS where the cluster can check its user in no other
- * way. Where no login is asked for, its certificate says who it is, if it has one.
+ * Authenticates a client with SCRAM-SHA-256, or with a password over TLS if the cluster has no other way to verify the
+ * user. If authentication is not required, the client is identified by its certificate, if it has one.
  *
- * Invariant: no password is asked for over a connection without TLS.
+ * Invariant: a password is never requested on a connection without TLS.
  */
 import type { Timers } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Messages that a client is sent. */
+/** Encodes the messages that the server sends to a client. */
 import type { PostgresError } from './errors.js';
 import type { Column } from './types.js';
 

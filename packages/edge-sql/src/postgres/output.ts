@@ -1,4 +1,4 @@
-/** Sends messages: those that are there at once share a packet, and a client that does not read is waited for. */
+/** Sends messages, coalescing those that are ready together into one packet, and waits if the client is not reading. */
 import type { Socket } from 'node:net';
 
 const PACKET_BYTES = 32 * 1024;

@@ -1,4 +1,7 @@
-/** A port for PostgreSQL's clients, which ask topics and tables in SQL (docs/sql.md). It speaks version 3 of their protocol. */
+/**
+ * A listener through which PostgreSQL clients query topics and tables (docs/sql.md). It implements version 3 of the
+ * PostgreSQL protocol.
+ */
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';

@@ -1,4 +1,4 @@
-/** One statement that is being run: its columns, then its rows, and at the end what it has done. */
+/** A running statement, which yields its columns, then its rows, and finally its completion status. */
 import type { ConnectionInfo, ConstantQuery } from '@barnabas/sql';
 import type { SqlSession } from '../sql-service.js';
 import { PostgresError, SQLSTATE } from './errors.js';

@@ -1,6 +1,6 @@
 /**
- * Cuts a query into its statements, by the rules that PostgreSQL has for quotes and comments. What the statements mean is
- * for others to say.
+ * Splits a query string into statements, following PostgreSQL's rules for quotes and comments. It does not interpret
+ * the statements.
  */
 
 export interface StatementText {

@@ -1,9 +1,9 @@
 /**
- * One client that has logged in: what it asks, by the simple or by the extended protocol, is answered in order.
+ * The session of an authenticated client. Handles requests in order, in the simple or the extended query protocol.
  *
- *   Query                                   runs statements one after another
- *   Parse, Bind, Describe, Execute, Close   prepared statements, and portals that give some rows at a time
- *   Sync                                    ends what belongs together: after an error, all up to it is left out
+ *   Query                                   runs statements sequentially
+ *   Parse, Bind, Describe, Execute, Close   prepared statements, and portals that return rows in batches
+ *   Sync                                    ends a group of messages; after an error, messages are skipped until Sync
  */
 import type { Clock, Timers } from '@barnabas/common';
 import { constantQuery } from '@barnabas/sql';

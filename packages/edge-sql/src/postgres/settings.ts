@@ -1,4 +1,4 @@
-/** Settings of a connection (SET, SHOW): those that programs change or ask for by themselves. */
+/** Connection settings (SET, SHOW), limited to those that client programs set or query automatically. */
 import { PostgresError, SQLSTATE } from './errors.js';
 
 /** A release of PostgreSQL whose catalog and messages are like these. */

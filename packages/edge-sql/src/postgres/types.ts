@@ -1,4 +1,4 @@
-/** Types as PostgreSQL's clients know them, by number, and how their values are written as text and in binary. */
+/** PostgreSQL types by OID, and the text and binary encodings of their values. */
 import { stringifyJson } from '@barnabas/protocol';
 import { numbersOf, SCALAR_TYPES, toJson } from '@barnabas/sql';
 import type { PostgresTypeNumbers, SqlType } from '@barnabas/sql';

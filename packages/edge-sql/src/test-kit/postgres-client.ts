@@ -1,4 +1,4 @@
-/** A client of PostgreSQL that sends what a test says, byte for byte, and shows each message that comes. */
+/** A PostgreSQL client for tests, which sends exactly the bytes it is given and exposes every message it receives. */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 

@@ -1,4 +1,4 @@
-/** Bodies of HTTP requests, and answers as JSON, for everything that the gateway serves over HTTP beside metrics. */
+/** Reads HTTP request bodies and writes JSON responses, for all of the gateway's HTTP endpoints except metrics. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';

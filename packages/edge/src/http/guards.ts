@@ -1,11 +1,11 @@
 /**
- * Which HTTP requests the gateway looks at: none that another site makes a browser send. GU1 and GU2 hold for records
- * over HTTP, all three for the console.
+ * Rejects cross-site browser requests to the gateway. GU1 and GU2 apply to the HTTP records API, and all three rules
+ * apply to the console.
  *
- *   GU1  the host name is one of the gateway's own, or of its certificate (DNS rebinding)
- *   GU2  neither Sec-Fetch-Site nor Origin names another site; a link from elsewhere may open the page, and no more
- *   GU3  a change is JSON with a header of the console's own. Browsers ask before they send such a request to another
- *        site, and the console never agrees. This holds for browsers that send neither of the headers of GU2, too.
+ *   GU1  the host name is one of the gateway's own names or is in its certificate (prevents DNS rebinding)
+ *   GU2  neither Sec-Fetch-Site nor Origin indicates another site; an external link may only open the page
+ *   GU3  a mutation is JSON and has a console-specific header. Browsers send a CORS preflight before such a cross-site
+ *        request, and the console never approves it. This also covers browsers that send neither header of GU2.
  */
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';

@@ -1,4 +1,4 @@
-/** What edges over HTTP share: which requests are looked at, how their queries and bodies are read, and answers as JSON. */
+/** Shared code for HTTP edges: request guards, parsing of query strings and bodies, and JSON responses. */
 export * from './answers.js';
 export * from './guards.js';
 export * from './parameters.js';

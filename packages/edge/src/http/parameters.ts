@@ -1,4 +1,4 @@
-/** Queries of HTTP requests, read strictly: what is missing, repeated or malformed is an INVALID_REQUEST that names it. */
+/** Strict query string parsing. A missing, repeated or malformed parameter causes an INVALID_REQUEST that names it. */
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 

@@ -1,6 +1,6 @@
 /**
- * Which of several operators works: the one that holds a Lease. Clocks of machines differ, so a lease counts from when
- * this process saw it change, not from the time that is written in it.
+ * Decides which of several operators is active: the one that holds the Lease. Because clocks differ between machines,
+ * expiry is measured from when this process saw the Lease change, not from the timestamp in it.
  */
 
 export interface LeaseSpec {

@@ -1,4 +1,4 @@
-/** Resources of Kubernetes as the operator needs them, and what it writes into their `status`. */
+/** The operator's view of Kubernetes resources, and the `status` that it writes to them. */
 import { clusterNameOf } from '@barnabas/state/core';
 import type { KindName } from '@barnabas/state/core';
 

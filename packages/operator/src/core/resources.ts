@@ -1,4 +1,6 @@
-/** The kinds as Kubernetes' custom resources, from the same fields that `apply` checks. */
+/**
+ * Defines each kind as a Kubernetes custom resource, from the same field definitions that `apply` validates against.
+ */
 import { API_GROUP, KINDS, furtherFields } from '@barnabas/state/core';
 import type { Among, Field, Kind, KindName, ObjectField } from '@barnabas/state/core';
 

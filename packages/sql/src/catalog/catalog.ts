@@ -1,4 +1,4 @@
-/** What a caller may see, as PostgreSQL has it: tables with numbers, and their primary keys. */
+/** The objects visible to a caller, in PostgreSQL's model: tables with OIDs, and their primary keys. */
 import type { NamedType } from '../values/types.js';
 
 export interface CatalogColumn extends NamedType {

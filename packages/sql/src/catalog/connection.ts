@@ -1,4 +1,4 @@
-/** What expressions may ask of the connection that they run on. */
+/** The connection properties that expressions can read. */
 import type { Catalog } from './catalog.js';
 
 export interface ConnectionSettings {

@@ -1,4 +1,4 @@
-/** Functions that ask of the connection and of the catalog, as psql, drivers and tools call them. */
+/** The session and catalog information functions that psql, drivers and tools call. */
 import { SqlError } from '../errors.js';
 import { strict } from '../expressions/operands.js';
 import type { Compiled } from '../expressions/scope.js';

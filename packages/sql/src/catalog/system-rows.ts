@@ -1,4 +1,4 @@
-/** Tables of pg_catalog and information_schema as sources of a query. */
+/** Exposes the pg_catalog and information_schema tables as query sources. */
 import { SqlError } from '../errors.js';
 import type { Column, Row } from '../expressions/scope.js';
 import { ListedRows } from '../rows/rows.js';

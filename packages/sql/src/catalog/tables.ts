@@ -1,6 +1,6 @@
 /**
- * The tables of pg_catalog and information_schema, as far as programs ask for them: what a caller may see of topics, streams
- * and tables, which are all tables of the schema `public`.
+ * The pg_catalog and information_schema tables that client programs use. They list the topics, streams and tables that
+ * are visible to the caller, all as tables in the `public` schema.
  */
 import { BOOLEAN as BOOL, CAST_TYPES, INTEGER as INT4, VARCHAR as TEXT } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';

@@ -1,4 +1,4 @@
-/** Types by the names and numbers that PostgreSQL's clients know them by. */
+/** PostgreSQL's names and OIDs for types. */
 import { variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 

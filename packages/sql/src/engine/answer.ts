@@ -1,4 +1,4 @@
-/** What a statement answers: first its columns, then rows, and at the end what there is to say. */
+/** The result of a statement: its columns, then its rows, and finally any messages. */
 import type { Row } from '../expressions/scope.js';
 import { BIGINT, VARCHAR } from '../values/types.js';
 import type { NamedType } from '../values/types.js';

@@ -1,4 +1,4 @@
-/** On whose behalf a statement runs. */
+/** The caller on whose behalf a statement runs. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';

@@ -1,4 +1,4 @@
-/** What the names in a query stand for. */
+/** Resolves the names in a query. */
 import { BarnabasError } from '@barnabas/protocol';
 import { placeOf } from '../catalog/tables.js';
 import { namedSources } from '../language/ast.js';

@@ -1,4 +1,4 @@
-/** Queries that read nothing, such as SELECT 1: they need no cluster. */
+/** Queries without a source, such as SELECT 1. They do not need a cluster. */
 import { Catalog } from '../catalog/catalog.js';
 import type { ConnectionInfo } from '../catalog/connection.js';
 import { toCallerError } from '../errors.js';

@@ -1,4 +1,7 @@
-/** What `_sql` keeps: streams, tables, and the queries that make them. Each has a record, by its name in small letters. */
+/**
+ * The definitions stored in `_sql`: streams, tables, and the queries that populate them. Each is one record, keyed by
+ * its lowercase name.
+ */
 import type { StateOfRecords } from '@barnabas/client';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { readType } from '../language/expressions.js';

@@ -1,6 +1,6 @@
 /**
- * SQL for callers of one node: statements are run one after another, each with the rights of its caller. What streams and
- * tables there are is shared by all nodes (`_sql`).
+ * The SQL engine of one node. Statements run sequentially, each with its caller's permissions. Stream and table
+ * definitions are shared by all nodes through `_sql`.
  */
 import { SharedState } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client';

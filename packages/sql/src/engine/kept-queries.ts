@@ -1,4 +1,4 @@
-/** Statements about queries that are kept: CREATE … AS SELECT, INSERT … SELECT, PAUSE, RESUME and TERMINATE. */
+/** Statements for persistent queries: CREATE … AS SELECT, INSERT … SELECT, PAUSE, RESUME and TERMINATE. */
 import { StreamsBuilder } from '@barnabas/streams';
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../errors.js';

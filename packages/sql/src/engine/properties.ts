@@ -1,4 +1,4 @@
-/** What stands behind WITH. */
+/** The properties in a WITH clause. */
 import { SqlError } from '../errors.js';
 import type { Properties } from '../language/ast.js';
 

@@ -1,4 +1,4 @@
-/** Finds the format and the columns of a topic from its newest records, for those who do not want to write them down. */
+/** Infers a topic's format and columns from its newest records, so that users do not have to declare them. */
 import { BarnabasError, parseJson } from '@barnabas/protocol';
 import { headerOf } from '@barnabas/schemas';
 import type { SchemaDecoder } from '../planning/formats.js';

@@ -1,4 +1,4 @@
-/** Values of records by their registered schemas. Each schema is asked for once. */
+/** Decodes record values with their registered schemas. Each schema is fetched once. */
 import type { BarnabasClient } from '@barnabas/client';
 import { headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { SchemaReader } from '@barnabas/schemas';

@@ -1,6 +1,6 @@
 /**
- * SELECT: reads what is in the topics now, and ends; with EMIT CHANGES it goes on with what is new. All is computed here, in
- * memory, for one caller, who gets rows as fast as it reads them.
+ * SELECT reads the current contents of topics and ends, or continues with new records if it has EMIT CHANGES. The query
+ * runs in memory in this process for a single caller, and produces rows at the rate that the caller reads them.
  */
 import { deferred } from '@barnabas/common';
 import type { Connection } from '../catalog/connection.js';

@@ -1,4 +1,4 @@
-/** What statements that change something have in common. */
+/** Shared code for statements that make changes. */
 import type { StateDecision } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** Statements that change what there is: CREATE, DROP and INSERT … VALUES. */
+/** Statements that change definitions or data: CREATE, DROP and INSERT … VALUES. */
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';

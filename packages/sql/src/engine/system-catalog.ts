@@ -1,4 +1,4 @@
-/** What pg_catalog and information_schema tell a caller: the topics, streams and tables that it may see. */
+/** Supplies pg_catalog and information_schema with the topics, streams and tables that are visible to a caller. */
 import { listUserTopics } from '@barnabas/client/internals';
 import { Catalog } from '../catalog/catalog.js';
 import type { CatalogColumn, CatalogTable } from '../catalog/catalog.js';

@@ -1,4 +1,4 @@
-/** What topics have now, for queries that end. */
+/** Reads the current contents of topics, for batch queries. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Relation } from '../planning/relation.js';

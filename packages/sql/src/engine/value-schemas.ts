@@ -1,4 +1,4 @@
-/** Registered schemas of what SQL writes: which version it is, and how rows become records of it. */
+/** Registered schemas for SQL output: selects the schema version and encodes rows with it. */
 import type { BarnabasClient, NewSchema, RegisteredSchema } from '@barnabas/client';
 import { BarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
 import { SchemaSerde } from '@barnabas/schemas';

@@ -1,6 +1,6 @@
 /**
- * Aggregates: what is kept of the values of a group, and what it gives. The kept state has a type of SQL, so that it can be
- * written to a store and read back.
+ * Aggregate functions: the state that each keeps for a group, and its result. The state has an SQL type, so that it can
+ * be written to a store and read back.
  */
 import { SqlError } from '../errors.js';
 import type { Call } from '../language/ast.js';

@@ -1,6 +1,6 @@
 /**
- * Aggregates that need all values of a group at once: for queries that end, whose groups are in memory. SHOW FUNCTIONS lists
- * them behind those that kept queries have too.
+ * Aggregates that need all of a group's values at once. They are available in batch queries, whose groups are in
+ * memory. SHOW FUNCTIONS lists them after the aggregates that persistent queries also support.
  */
 import { SqlError } from '../errors.js';
 import { cast, finiteNumber, toJson } from '../values/convert.js';

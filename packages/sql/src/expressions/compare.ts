@@ -1,4 +1,4 @@
-/** Compares values, of types that may differ. */
+/** Compares values, which may be of different types. */
 import { SqlError } from '../errors.js';
 import type { Comparison } from '../language/ast.js';
 import { cast, convert, exactNumber } from '../values/convert.js';

@@ -1,7 +1,7 @@
 /**
- * Makes functions of expressions, and checks their types. SQL's rules for NULL hold: most operators give it where an
- * operand has it. What has no result, such as a division by 0 or a sum beyond 64 bits, is NULL too, since a query that runs
- * for months must not end with one odd record.
+ * Type-checks expressions and compiles them to functions. SQL's NULL semantics apply: most operators return NULL if an
+ * operand is NULL. An undefined result, such as division by 0 or a 64-bit overflow, is also NULL, because one bad
+ * record must not terminate a query that runs for months.
  */
 import { connectionCall, connectionConstant, shownNumber, toNumber } from '../catalog/functions.js';
 import { SqlError } from '../errors.js';

@@ -1,6 +1,6 @@
 /**
- * How many different values there were: exactly up to 512, then by HyperLogLog with an error of about 1.6 %. The state is a
- * list of hashes, or a register of a byte for each of 4,096 groups of hashes (Flajolet and others, 2007).
+ * Counts distinct values: exactly up to 512, and beyond that with HyperLogLog, with an error of about 1.6%. The state
+ * is either a list of hashes or 4,096 one-byte registers (Flajolet et al., 2007).
  */
 import { createHash } from 'node:crypto';
 

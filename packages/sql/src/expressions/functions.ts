@@ -1,4 +1,4 @@
-/** The functions of expressions. SHOW FUNCTIONS lists them from this table. */
+/** The table of functions available in expressions, which SHOW FUNCTIONS lists. */
 import { SqlError } from '../errors.js';
 import { ARRAY_OPERATORS, ARRAYS } from './functions/arrays.js';
 import type { FunctionDefinition, Make } from './functions/make.js';

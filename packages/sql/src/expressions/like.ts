@@ -1,4 +1,7 @@
-/** LIKE: % stands for any characters, _ for one, and `escape` takes the meaning of the next. Takes no more than length × length steps. */
+/**
+ * LIKE matching: % matches any sequence of characters, _ matches one, and `escape` makes the next character literal.
+ * Takes at most text length × pattern length steps.
+ */
 export function compileLike(pattern: string, escape = '\\'): (text: string) => boolean {
   /** null: any one character. */
   const parts: (string | null)[][] = [[]];

@@ -1,4 +1,4 @@
-/** What operators and functions have in common: operands in a type, NULLs, and the order of values. */
+/** Shared code for operators and functions: operand type conversion, NULL handling and value ordering. */
 import { SqlError } from '../errors.js';
 import { cast, convert, isObject, toJson } from '../values/convert.js';
 import { commonType, JSON_TYPE, NULL, typeText, VARCHAR } from '../values/types.js';

@@ -1,4 +1,4 @@
-/** `x = ANY (…)` and `x <> ALL (…)`: a value is compared with the elements of an array, or with the rows of a query. */
+/** `x = ANY (…)` and `x <> ALL (…)`: compares a value with the elements of an array or the rows of a subquery. */
 import { SqlError } from '../errors.js';
 import type { Comparison } from '../language/ast.js';
 import { BOOLEAN, JSON_TYPE, NULL, typeText } from '../values/types.js';

@@ -1,4 +1,4 @@
-/** What names in an expression stand for: columns of the rows that it is computed on. */
+/** Resolves the names in an expression to columns of its input rows. */
 import { SqlError } from '../errors.js';
 import type { Connection } from '../catalog/connection.js';
 import type { Expression, Parameter, Query } from '../language/ast.js';

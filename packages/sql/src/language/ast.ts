@@ -1,4 +1,4 @@
-/** Statements and expressions as they are written. `at` is where in the text each begins. */
+/** The syntax tree of statements and expressions. `at` is a node's start position in the text. */
 import type { SqlType } from '../values/types.js';
 
 interface Placed {

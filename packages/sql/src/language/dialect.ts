@@ -1,6 +1,6 @@
 /**
- * What programs and dashboards write for other databases, read as expressions that there are: times and intervals, lists
- * behind ANY, operators, and calls with words in them.
+ * Translates syntax that programs and dashboards use for other databases to supported expressions: timestamps and
+ * intervals, lists after ANY, operators, and function calls with keywords in their arguments.
  */
 import { SqlError } from '../errors.js';
 import { arrayItems } from '../values/array-text.js';

@@ -1,4 +1,7 @@
-/** Reads expressions, each level of precedence in one function: OR, AND, NOT, comparisons, ||, + -, * / %, signs, -> and []. */
+/**
+ * Parses expressions, with one function per precedence level: OR, AND, NOT, comparisons, ||, + -, * / %, unary signs,
+ * -> and [].
+ */
 import { SqlError } from '../errors.js';
 import { BIGINT, BOOLEAN, NULL, NUMERIC, SMALL, TYPE_NAMES, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';

@@ -1,4 +1,4 @@
-/** Cuts SQL into words, quoted names, texts, numbers and signs. Comments are left out. */
+/** Tokenizes SQL into words, quoted identifiers, strings, numbers and symbols. Comments are skipped. */
 import { SqlError } from '../errors.js';
 
 export interface Token {

@@ -1,4 +1,4 @@
-/** Reads statements. What they mean, and whether it is possible, is for others to say. */
+/** Parses statements. It does no semantic analysis or validation. */
 import { SqlError } from '../errors.js';
 import type { ColumnDefinition, Parameter, ParsedStatement, Properties, RelationKind, Statement } from './ast.js';
 import { readExpression, readType } from './expressions.js';

@@ -1,4 +1,4 @@
-/** Reads queries: what stands from SELECT on. */
+/** Parses queries, from the SELECT keyword onwards. */
 import { SqlError } from '../errors.js';
 import { isUnion, readsStep, selectsOf } from './ast.js';
 import type { Expression, Join, Query, Select, SelectItem, Source, SourceContent, Union, WindowClause } from './ast.js';

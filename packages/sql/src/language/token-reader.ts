@@ -1,4 +1,4 @@
-/** Walks through the tokens of a statement. Keywords count in any case; quoted names are never keywords. */
+/** A cursor over a statement's tokens. Keywords are case-insensitive, and quoted identifiers are never keywords. */
 import { SqlError } from '../errors.js';
 import { BIGINT } from '../values/types.js';
 import type { Parameter, Query, SourceContent } from './ast.js';

@@ -1,4 +1,4 @@
-/** The Avro schema by which the rows of a stream or table are written. Each field may be null, as each column may. */
+/** The Avro schema used to write the rows of a stream or table. Every field is nullable, like every column. */
 import { SqlError } from '../errors.js';
 import { typeText } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';

@@ -1,4 +1,4 @@
-/** What a query works on between two of its steps: a stream or a table of rows, with their columns and their key. */
+/** The intermediate result between two query steps: a stream or table of rows, with its columns and key. */
 import type { KStream, KTable, Serde } from '@barnabas/streams';
 import type { Column, Row } from '../expressions/scope.js';
 import type { NamedType } from '../values/types.js';

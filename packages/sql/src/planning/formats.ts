@@ -1,4 +1,4 @@
-/** How keys, values and rows become bytes. Bytes that are not what the definition says are an error of the record. */
+/** Serialization of keys, values and rows. Bytes that do not match the definition cause an error for that record. */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { Serdes } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';

@@ -1,4 +1,4 @@
-/** The groups of a stream or a table as a table whose state is kept in stores, as applications of streams have it. */
+/** Aggregates a stream or table into a table of groups that is backed by state stores, as in a streams application. */
 import { SessionWindows, Suppressed, Windowed } from '@barnabas/streams';
 import type { KTable } from '@barnabas/streams';
 import { SqlError } from '../errors.js';

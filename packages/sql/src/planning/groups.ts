@@ -1,4 +1,4 @@
-/** GROUP BY: rows of a stream or a table become one row for each group, and for each window of time. */
+/** GROUP BY: aggregates the rows of a stream or table into one row per group and time window. */
 import { TimeWindows } from '@barnabas/streams';
 import type { Window } from '@barnabas/streams';
 import { SqlError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** What SELECT selects: each item with its name. */
+/** The select list: each item and its name. */
 import { SqlError } from '../errors.js';
 import type { Column, Compiled, Scope } from '../expressions/scope.js';
 import type { Expression, SelectItem } from '../language/ast.js';

@@ -1,4 +1,4 @@
-/** Joins: streams within a time, streams with tables, and tables, by their keys or by a reference from one to the other. */
+/** Plans joins: windowed stream-stream joins, stream-table joins, and table-table joins by primary or foreign key. */
 import { JoinWindows } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
 import { SqlError } from '../errors.js';

@@ -1,6 +1,6 @@
 /**
- * Groups of one query that runs in memory: nothing is written to stores or sent to other partitions, and a result that is
- * wanted once is computed once.
+ * Grouping for a query that runs in memory. It uses no state stores or repartitioning, and a result that is needed only
+ * once is computed only once.
  */
 import { stringifyJson } from '@barnabas/protocol';
 import type { Processor, ProcessorContext, StreamRecord, TimeWindows, Window } from '@barnabas/streams';

@@ -1,6 +1,7 @@
 /**
- * Between a table and the topic that keeps it: of the changes of a row only the newest one goes on, with the next commit.
- * Who reads the topic sees committed rows alone, and so misses nothing but states that were over by then.
+ * Buffers a table's changes before they are written to its topic, and forwards only the latest change to each row at
+ * the next commit. Consumers of the topic see only committed rows, so they miss only states that were already
+ * superseded.
  */
 import type { Processor, ProcessorContext, StreamRecord } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';

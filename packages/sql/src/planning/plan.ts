@@ -1,4 +1,4 @@
-/** Makes the steps of a SELECT, and finds what is wrong with it before anything runs. */
+/** Plans the steps of a SELECT, and detects errors before anything runs. */
 import type { KStream, Serde, StreamsBuilder, Window } from '@barnabas/streams';
 import { Windowed } from '@barnabas/streams';
 import { SqlError } from '../errors.js';

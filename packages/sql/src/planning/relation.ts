@@ -1,4 +1,4 @@
-/** Streams and tables: topics with named columns. Their definitions are what `_sql` keeps. */
+/** Streams and tables, which are topics with named columns. Their definitions are stored in `_sql`. */
 import type { RelationKind } from '../language/ast.js';
 import type { NamedType } from '../values/types.js';
 

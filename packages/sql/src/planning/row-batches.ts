@@ -1,11 +1,11 @@
 /**
- * Between the rows of a stream and the topic that brings them to their groups: rows of one group travel as one record, with
- * the next commit. The group's state becomes what it would be of the same rows one after the other.
+ * Batches a stream's rows before they are written to the repartition topic: the rows of one group are sent as a single
+ * record at the next commit. The group's resulting state is the same as if the rows had been processed one by one.
  *
  * Invariants:
- *   RBA1  a commit leaves nothing here: what is lost with the task is read again
- *   RBA2  times of the rows that wait lie within the grace period of their windows, so that none is late because another one
- *         has overtaken it
+ *   RBA1  a commit flushes the whole buffer, so any rows lost with the task are read again
+ *   RBA2  the timestamps of buffered rows lie within the grace period of their windows, so no row becomes late because
+ *         another row overtook it
  */
 import type { Processor, ProcessorContext, Serde, StreamRecord, TimeWindows } from '@barnabas/streams';
 import type { Batch } from '../expressions/aggregates.js';

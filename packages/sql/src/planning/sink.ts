@@ -1,4 +1,4 @@
-/** Where a query that is kept writes: the stream or table that it makes, and its records. */
+/** The output of a persistent query: the stream or table that it creates, and the records that it writes. */
 import type { KStream } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
 import { as } from '../expressions/operands.js';

@@ -1,4 +1,4 @@
-/** The streams and tables that a query reads, each topic once. */
+/** The streams and tables that a query reads. Each topic is read once. */
 import { Serdes } from '@barnabas/streams';
 import type { Processor, ProcessorContext, StreamRecord, StreamsBuilder } from '@barnabas/streams';
 import { SqlError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** Makes the steps of a query: of a SELECT, or of several whose rows follow each other. */
+/** Plans the steps of a query: a single SELECT, or a union that concatenates the rows of several. */
 import { SqlError } from '../errors.js';
 import { as } from '../expressions/operands.js';
 import type { Row } from '../expressions/scope.js';

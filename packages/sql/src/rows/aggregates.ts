@@ -1,6 +1,6 @@
 /**
- * Aggregates of queries that end. With DISTINCT or an order, and where all values are needed at once, those of a group are
- * collected first.
+ * Aggregation in batch queries. A group's values are collected first if the aggregate has DISTINCT or an ordering, or
+ * needs all values at once.
  */
 import { SqlError } from '../errors.js';
 import { aggregateOf } from '../expressions/aggregates.js';

@@ -1,4 +1,4 @@
-/** EXPLAIN of a query that ends: what it reads and does, a line for each step. */
+/** EXPLAIN for a batch query: shows its sources and operations, one line per step. */
 import { isUnion } from '../language/ast.js';
 import type { Join, Query, Select, Source } from '../language/ast.js';
 

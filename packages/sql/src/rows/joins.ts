@@ -1,4 +1,4 @@
-/** Joins of a query that ends. Rows of the left side come one by one, those of the right side are in memory. */
+/** Joins in a batch query. The left side is streamed row by row, and the right side is held in memory. */
 import { SqlError } from '../errors.js';
 import { alike } from '../expressions/compare.js';
 import { compile, condition } from '../expressions/compile.js';

@@ -1,4 +1,4 @@
-/** What a query that ends holds in memory, and how long it may keep others of this process waiting. */
+/** Limits the memory that a batch query holds, and how long it may block other work in this process. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Row } from '../expressions/scope.js';
 import { nameOf } from '../planning/memory-groups.js';

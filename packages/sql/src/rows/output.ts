@@ -1,6 +1,6 @@
 /**
- * What a SELECT makes of the rows behind FROM and WHERE: groups, values of functions with OVER, the columns that are
- * selected, and their order. Rows that depend on no others are given at once.
+ * The stages of a SELECT after FROM and WHERE: grouping, window functions, projection and sorting. Rows that do not
+ * depend on other rows are emitted immediately.
  */
 import type { Connection } from '../catalog/connection.js';
 import { shownNumber } from '../catalog/functions.js';

@@ -1,4 +1,4 @@
-/** Functions with OVER: each row gets a value that depends on other rows of the result. */
+/** Window functions (OVER), which compute a value for each row from other rows of the result. */
 import { SqlError } from '../errors.js';
 import { isAggregate } from '../expressions/aggregates.js';
 import { compile } from '../expressions/compile.js';

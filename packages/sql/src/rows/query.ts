@@ -1,4 +1,4 @@
-/** A query that ends, over what is in its topics now. */
+/** A batch query, which runs over the current contents of its topics. */
 import type { Connection } from '../catalog/connection.js';
 import type { Row } from '../expressions/scope.js';
 import { isUnion } from '../language/ast.js';

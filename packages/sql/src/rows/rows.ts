@@ -1,6 +1,6 @@
 /**
- * What a query that ends reads and gives: rows. Those of the first source of a SELECT pass through as they are read. All else
- * is prepared before, so that expressions and joins find it in memory.
+ * The rows that a batch query reads and returns. Rows from the first source of a SELECT are streamed as they are
+ * read. All other inputs are loaded beforehand, so that expressions and joins can access them in memory.
  */
 import type { Connection } from '../catalog/connection.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';

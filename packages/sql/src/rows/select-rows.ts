@@ -1,4 +1,4 @@
-/** A SELECT that ends: its sources are joined and filtered row by row, and `Output` makes its result of them. */
+/** A batch SELECT. Its sources are joined and filtered row by row, and `Output` builds the result. */
 import { StoredRows } from '../catalog/system-rows.js';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';

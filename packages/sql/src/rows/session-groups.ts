@@ -1,4 +1,4 @@
-/** Groups of a query that ends, by sessions: records of one group that are no further apart than the gap. */
+/** Session windows in a batch query. A session is a run of a group's records that are at most the gap apart. */
 import { firstNotBefore } from '@barnabas/common';
 import type { Window } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';

@@ -1,4 +1,4 @@
-/** Rows that are no topic's: those of VALUES, of functions, and of recursions. */
+/** Rows that do not come from a topic: those of VALUES, functions and recursive queries. */
 import { SqlError } from '../errors.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Recursion } from '../language/ast.js';

@@ -1,4 +1,4 @@
-/** Rows in the order that was asked for. */
+/** Sorts rows in the requested order. */
 import { orderOf } from '../expressions/operands.js';
 import type { Row } from '../expressions/scope.js';
 import type { Order } from '../language/ast.js';

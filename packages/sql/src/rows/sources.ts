@@ -1,4 +1,4 @@
-/** What stands behind FROM and JOIN, as rows. */
+/** Produces the rows of the sources in FROM and JOIN clauses. */
 import { systemRows } from '../catalog/system-rows.js';
 import { isTable } from '../catalog/tables.js';
 import { SqlError } from '../errors.js';

@@ -1,4 +1,4 @@
-/** The rows of a stream or table as it is now. */
+/** Reads the current rows of a stream or table. */
 import type { Column, Row } from '../expressions/scope.js';
 import { valueReader, keySerde } from '../planning/formats.js';
 import { ROWTIME } from '../planning/flow.js';

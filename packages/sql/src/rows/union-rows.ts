@@ -1,6 +1,6 @@
 /**
- * UNION: the rows of several queries, one after the other, so that each has the memory for itself. With INTERSECT and EXCEPT
- * the second query comes first, and is kept.
+ * UNION runs its queries sequentially, so that each can use the full memory budget. For INTERSECT and EXCEPT, the
+ * second query runs first and its rows are retained.
  */
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';

@@ -1,4 +1,4 @@
-/** Records on their way into a query in memory. */
+/** Feeds records into an in-memory query. */
 import type { v1 } from '@barnabas/protocol';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';

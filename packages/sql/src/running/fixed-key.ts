@@ -1,4 +1,4 @@
-/** WHERE user = 'ann', of one table whose key is user: its row is found by its key, and no other is read. */
+/** Key lookup for a query such as WHERE user = 'ann' on a single table keyed by user. Only the matching row is read. */
 import { compile } from '../expressions/compile.js';
 import type { Expression, Select } from '../language/ast.js';
 import { keySerde } from '../planning/formats.js';

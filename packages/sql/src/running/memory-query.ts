@@ -1,6 +1,6 @@
 /**
- * EMIT CHANGES: a query that runs in this process alone, with its state in memory. Records go in one by one, in the order of
- * their times, and changes of its result come out.
+ * EMIT CHANGES: a query that runs only in this process, with its state in memory. It processes records one by one in
+ * timestamp order, and emits the changes to its result.
  */
 import { MemoryTopology, StreamsBuilder, StreamsError } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';

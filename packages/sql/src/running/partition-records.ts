@@ -1,4 +1,7 @@
-/** The records of one partition, or of several at once in the order of their times. What is not taken is not read ahead for long. */
+/**
+ * Reads the records of one partition, or of several merged in timestamp order. Read-ahead is limited when records are
+ * not being consumed.
+ */
 import { deferred, firstNotBefore } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Runs the queries that `_sql` has: each as an application of streams, whose tasks all nodes that run queries share. One
- * that fails is started again, after a pause that grows.
+ * Runs the queries stored in `_sql`. Each is a streams application whose tasks are shared among all nodes that run
+ * queries. A failed query is restarted with increasing backoff.
  */
 import { rm } from 'node:fs/promises';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Topics that are lists of records, for queries that end. */
+/** In-memory topics, backed by lists of records, for testing batch queries. */
 import type { Row } from '../expressions/scope.js';
 import { parseStatements } from '../language/parser.js';
 import type { Relation } from '../planning/relation.js';

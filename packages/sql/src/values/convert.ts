@@ -1,6 +1,6 @@
 /**
- * Values from one type to another, and from and to JSON. What cannot be converted is undefined, so that callers can tell
- * it from NULL.
+ * Converts values between types, and to and from JSON. A failed conversion returns undefined, so that callers can
+ * distinguish it from NULL.
  */
 import { fromUnixTime, parseDate, timeOfField } from '@barnabas/common/text';
 import { parseJson, stringifyJson } from '@barnabas/protocol';

@@ -1,11 +1,11 @@
 /**
- * Types of SQL, and how their values are held:
+ * SQL types and their JavaScript representations:
  *
- *   BOOLEAN boolean   INTEGER, BIGINT number, or bigint where a number cannot hold it   DOUBLE number
- *   VARCHAR string    BYTES Buffer    TIMESTAMP number, milliseconds since 1970         JSON any value that JSON has
+ *   BOOLEAN boolean   INTEGER, BIGINT number, or bigint if too large for a number   DOUBLE number
+ *   VARCHAR string    BYTES Buffer    TIMESTAMP number, milliseconds since 1970     JSON any JSON value
  *   ARRAY array       MAP, STRUCT object
  *
- * null is in every type.
+ * Every type is nullable.
  */
 
 export type ScalarKind = 'BOOLEAN' | 'INTEGER' | 'BIGINT' | 'DOUBLE' | 'VARCHAR' | 'BYTES' | 'TIMESTAMP' | 'JSON';

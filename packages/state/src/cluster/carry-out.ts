@@ -1,4 +1,4 @@
-/** Does the steps of a plan, one after another; or has the cluster judge them, where it can without doing them. */
+/** Executes the steps of a plan in order, or has the cluster validate them where it can do so without applying them. */
 import { BarnabasError } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential } from '@barnabas/rpc';
 import type { Step } from '../core/index.js';

@@ -1,6 +1,6 @@
 /**
- * What `apply` has made in a cluster, so that --prune deletes nothing else: rows of the compacted topic `_declared_state`,
- * keyed by owner, kind and name. The topic is made with the first row.
+ * Tracks the objects that `apply` created in a cluster, so that --prune deletes nothing else. They are stored in the
+ * compacted topic `_declared_state`, keyed by owner, kind and name. The topic is created on the first write.
  */
 import type { BarnabasClient, Table } from '@barnabas/client';
 import { kindOf } from '../core/index.js';

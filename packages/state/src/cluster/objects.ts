@@ -1,4 +1,4 @@
-/** Plans for declared objects of every kind: what the cluster has is asked, and the pure core compares. */
+/** Builds plans for declared objects of every kind: fetches the current state, and has the pure core compare it. */
 import {
   planClientQuota,
   planConnector,

@@ -1,4 +1,4 @@
-/** What a cluster has of the things that are declared, asked one by one. */
+/** Fetches the current state of declared objects from the cluster, one at a time. */
 import type { BarnabasClient } from '@barnabas/client';
 import { parseRule, ruleKey } from '@barnabas/metadata/acls';
 import { BarnabasError, v1 } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** What declared state is brought to: a cluster, and its Connect workers. */
+/** The target to which declared state is applied: a cluster and its Connect workers. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { ConnectorRun, InitialState, Texts } from '../core/index.js';
 

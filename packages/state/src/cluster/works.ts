@@ -1,4 +1,4 @@
-/** Asks the cluster how what is declared does there: see core/works.ts. */
+/** Queries the cluster for the health of declared objects. See core/works.ts. */
 import { WORKS, connectorWorks, mirrorWorks, topicWorks } from '../core/index.js';
 import type { KindName, Works } from '../core/index.js';
 import { unlessMissing } from './observe.js';

@@ -1,4 +1,4 @@
-/** Access rules in the words of `barnabas acls add`, and as the cluster keeps them. */
+/** ACLs, both in the terms of `barnabas acls add` and in the form that the cluster stores. */
 import { CLUSTER_NAME, OPERATIONS, ruleKey } from '@barnabas/metadata/acls';
 import type { AccessRule, Operation, ResourceType } from '@barnabas/metadata/acls';
 import { wordOf } from './check-fields.js';

@@ -1,4 +1,6 @@
-/** Users who are known by a certificate. The subject is their name in the cluster: `CN=shop`, as in access rules. */
+/**
+ * Users who authenticate with a certificate. The subject, such as `CN=shop`, is their name in the cluster and in ACLs.
+ */
 import { isValues } from './check-fields.js';
 import type { FieldProblem, Values } from './check-fields.js';
 

@@ -1,4 +1,4 @@
-/** Checks what a document declares against the description of its fields. */
+/** Validates a document against the definitions of its fields. */
 import { ConfigError, meantName, unknownKey } from '@barnabas/common/config';
 import type { ConfigDefinition, ConfigKeys } from '@barnabas/common/config';
 import { typedValue, typedValues } from '@barnabas/common/text';

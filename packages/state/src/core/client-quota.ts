@@ -1,4 +1,4 @@
-/** Quotas of callers. Their name in the cluster is the path that says whose they are, as `users/ann/clients/web`. */
+/** Client quotas. A quota's name in the cluster is its entity path, such as `users/ann/clients/web`. */
 import { parseQuotaPath, quotaConfig } from '@barnabas/metadata';
 import { QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
 import type { QuotaEntity } from '@barnabas/protocol';

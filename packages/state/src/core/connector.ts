@@ -1,4 +1,4 @@
-/** Connectors: their configuration is exactly the one declared. */
+/** Connectors. A connector's configuration is set to exactly what is declared. */
 import type { Values } from './check-fields.js';
 import { plan } from './plan.js';
 import type { InitialState, Plan, Step, Texts } from './plan.js';

@@ -1,6 +1,6 @@
 /**
- * The fields of declared objects, described once: check-fields.ts checks documents by them, and openapi.ts makes the
- * schemas of Kubernetes' custom resources of them.
+ * The single definition of the fields of declared objects. check-fields.ts validates documents against it, and the
+ * operator's core/resources.ts derives the schemas of the Kubernetes custom resources from it.
  */
 import type { ConfigDefinition, ConfigKeys } from '@barnabas/common/config';
 

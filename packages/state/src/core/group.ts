@@ -1,4 +1,4 @@
-/** What is set for consumer groups and share groups, and for links to other clusters: settings, and nothing else. */
+/** Consumer groups, share groups and links to other clusters. Only their configuration is declared. */
 import type { ShareGroupConfig } from '@barnabas/client';
 import { custom, defineConfig, enumeration, integer, key, string } from '@barnabas/common/config';
 import { groupConfig, mirrorConfig } from '@barnabas/metadata';

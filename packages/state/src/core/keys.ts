@@ -1,4 +1,4 @@
-/** Keys of what is set in a running cluster. Apart, so that who needs no more loads no more. */
+/** Dynamic configuration keys. This is a separate module so that they can be imported without loading anything else. */
 export {
   clientMetricsConfig,
   groupConfig,

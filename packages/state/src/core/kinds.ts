@@ -1,4 +1,4 @@
-/** The kinds of objects that can be declared, in the order in which they are made. Deletion goes the other way. */
+/** The kinds of objects that can be declared, in creation order. They are deleted in reverse order. */
 import { groupConfig, mirrorConfig, quotaConfig, topicConfig } from '@barnabas/metadata';
 import { OPERATIONS } from '@barnabas/metadata/acls';
 import { certifiedName, checkCertified, isCertified } from './certified-user.js';

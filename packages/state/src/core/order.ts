@@ -1,4 +1,4 @@
-/** The order in which declared objects are made: by kind, and schemas and statements behind those that they use. */
+/** The creation order of declared objects: by kind, with schemas and statements after their dependencies. */
 import { KINDS } from './kinds.js';
 import type { Declaration, KindName } from './kinds.js';
 import type { SchemaSpec } from './schema.js';

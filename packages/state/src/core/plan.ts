@@ -1,4 +1,4 @@
-/** What a plan consists of: the steps from what a cluster has to what is declared, or why there are none. */
+/** A plan: the steps that take a cluster from its current state to the declared state, or the reason there are none. */
 import type { AlterConfigOp, ConfigResource, NewSchema, NewTopic, ShareGroupConfig } from '@barnabas/client';
 import type { PartitionReplicas } from './replica-planner.js';
 

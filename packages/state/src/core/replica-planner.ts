@@ -1,17 +1,18 @@
 /**
- * Where replicas should be, for `barnabas reassign generate` and declared replication factors: on the brokers allowed,
- * even, spread over machines and racks, and with as few replicas moved as that takes. Pure: the same cluster gives the same plan.
+ * Plans replica placement for `barnabas reassign generate` and for declared replication factors. Replicas are balanced
+ * across the allowed brokers and spread across machines and racks, with as few moves as possible. Pure: the same
+ * cluster always produces the same plan.
  *
- * What holds of every plan:
- *   RP1  a partition has the replicas wanted, all on different brokers, all of them allowed
- *   RP2  a machine holds no more replicas of a partition than it must, and within that neither does a rack: they differ by
- *        one, as far as their sizes allow
- *   RP3  no replica can be moved from one broker to another that has two fewer, within RP1 and RP2; with one
- *        rack, or none, and a broker on each machine, brokers therefore differ by one replica at most
- *   RP4  the same for preferred leaders, among the replicas of each partition
- *   RP5  planning what has been planned changes nothing, and neither does planning what already holds RP2 to RP4
+ * Invariants:
+ *   RP1  a partition has the requested number of replicas, each on a different allowed broker
+ *   RP2  no machine holds more replicas of a partition than necessary and, subject to that, neither does any rack:
+ *        counts differ by at most one, as far as their sizes allow
+ *   RP3  no replica can move to a broker with two fewer replicas without violating RP1 or RP2; with one rack or none,
+ *        and one broker per machine, replica counts therefore differ by at most one between brokers
+ *   RP4  the same holds for preferred leaders, chosen among each partition's replicas
+ *   RP5  planning is idempotent, and does not change an assignment that already satisfies RP2 to RP4
  *
- * Even means: of the partitions that are planned. Others are not looked at.
+ * Balance is measured only over the partitions being planned. Other partitions are ignored.
  */
 import { machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';

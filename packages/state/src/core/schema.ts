@@ -1,4 +1,4 @@
-/** Subjects of the schema registry: a schema is registered unless the subject has it. */
+/** Schema registry subjects. A schema is registered unless the subject already contains it. */
 import type { NewSchema, SchemaReference, SchemaType } from '@barnabas/client';
 import { plan } from './plan.js';
 import type { Plan, Step } from './plan.js';

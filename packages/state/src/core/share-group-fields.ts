@@ -1,4 +1,4 @@
-/** The settings of share groups. Apart, so that who needs no more loads no more. */
+/** Share group settings. This is a separate module so that they can be imported without loading anything else. */
 import type { ShareGroupConfig } from '@barnabas/client';
 
 /** The fields of the API by Kafka’s keys, and by our own for what Kafka does not have. */

@@ -1,4 +1,4 @@
-/** Streams and tables of SQL, and queries that add to streams: each is made by one statement. */
+/** SQL streams and tables, and queries that insert into streams. Each is created by one statement. */
 import { plan } from './plan.js';
 import type { Plan } from './plan.js';
 

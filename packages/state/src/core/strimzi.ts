@@ -1,6 +1,6 @@
 /**
- * Topics, users and connectors in the fields of Strimzi's resources, which move here with another apiVersion and kind alone.
- * A declaration may have either; from here on it has this project's own.
+ * Accepts topics, users and connectors with the fields of Strimzi's resources, so that migrating one only requires
+ * changing apiVersion and kind. A declaration can use either set of fields; this module converts it to the native ones.
  */
 import { OPERATIONS } from '@barnabas/metadata/acls';
 import { checkField, isValues } from './check-fields.js';

@@ -1,4 +1,7 @@
-/** Tenants: a prefix, users, limits and shared quotas. Each part is left alone unless it is declared, and then it is whole. */
+/**
+ * Tenants: a prefix, users, limits and shared quotas. An undeclared part is left unchanged, and a declared part is
+ * replaced in full.
+ */
 import { callerQuotas, tenantConfig } from '@barnabas/metadata';
 import { defineConfig } from '@barnabas/common/config';
 import { settingsAsTexts } from './check-fields.js';

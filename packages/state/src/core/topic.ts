@@ -1,4 +1,7 @@
-/** Topics: partitions only grow, replicas are moved as it takes, and settings are exactly those declared. */
+/**
+ * Topics. The partition count can only increase, replicas are moved as needed, and the configuration is set to exactly
+ * what is declared.
+ */
 import { topicConfig } from '@barnabas/metadata';
 import { settingsAsTexts } from './check-fields.js';
 import type { Values } from './check-fields.js';

@@ -1,4 +1,6 @@
-/** Users: a password, quotas and access rules. Each is left alone unless it is declared, and then it is whole. */
+/**
+ * Users: a password, quotas and ACLs. An undeclared part is left unchanged, and a declared part is replaced in full.
+ */
 import type { AccessRule } from '@barnabas/metadata/acls';
 import { quotaConfig } from '@barnabas/metadata';
 import { quotaPath } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Whether what a resource declares works now, beside being there as declared: the condition Ready says so, and the status
- * shows what it is judged by.
+ * Determines whether a declared object is currently healthy, in addition to existing as declared. The Ready condition
+ * reports the result, and the status shows the data that it is based on.
  */
 
 /** Undefined `problem`: it works. */

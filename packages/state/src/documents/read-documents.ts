@@ -1,7 +1,7 @@
 /**
- * Documents of declared state: YAML or JSON, several in a file, as Kubernetes takes them. Those of other API groups are
- * counted and left out, since a directory holds them too; Secrets among them serve passwords. A connector's file of Kafka
- * Connect declares it as well.
+ * Reads declared state from YAML or JSON files, which can hold several documents each, as in Kubernetes. A directory
+ * may also contain documents of other API groups. These are counted and skipped, except that Secrets supply passwords.
+ * A Kafka Connect connector file is also accepted as a declaration of that connector.
  */
 import { looksLikeProperties, parseProperties, yamlLimitProblem } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';

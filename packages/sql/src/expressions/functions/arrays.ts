@@ -1,4 +1,4 @@
-/** Functions of arrays and of JSON. */
+/** Array and JSON functions. */
 import { stringifyJson } from '@barnabas/protocol';
 import { SqlError } from '../../errors.js';
 import { cast, isObject, memberOf, parsed, toJson } from '../../values/convert.js';

@@ -1,4 +1,4 @@
-/** What the functions of expressions are made with. */
+/** Helpers for defining SQL functions. */
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../../errors.js';
 import { BIGINT, DOUBLE, variantOf } from '../../values/types.js';

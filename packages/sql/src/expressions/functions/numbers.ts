@@ -1,4 +1,4 @@
-/** Functions of numbers, and those that choose between values of any type. */
+/** Numeric functions, and conditional functions that choose between values of any type. */
 import { roundAway, roundEven, roundTo } from '../../values/convert.js';
 import { BIGINT, DOUBLE, isNumeric, NUMERIC, variantOf, VARCHAR } from '../../values/types.js';
 import { calculate } from '../calculate.js';

@@ -1,4 +1,4 @@
-/** Functions that give several rows: behind FROM, or behind SELECT. */
+/** Set-returning functions, for use in FROM or in the select list. */
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../../errors.js';
 import { cast, isObject } from '../../values/convert.js';

@@ -1,4 +1,4 @@
-/** Functions of texts. */
+/** String functions. */
 import { createHash } from 'node:crypto';
 import { cast } from '../../values/convert.js';
 import { BIGINT, BOOLEAN, VARCHAR } from '../../values/types.js';

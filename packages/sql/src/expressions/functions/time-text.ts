@@ -1,4 +1,4 @@
-/** Times by a pattern, as TO_CHAR of PostgreSQL has them. */
+/** Formats timestamps with the patterns of PostgreSQL's TO_CHAR. */
 
 const MONTHS = 'January February March April May June July August September October November December'.split(' ');
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');

@@ -1,4 +1,4 @@
-/** Functions of times. All are in UTC. */
+/** Date and time functions. All use UTC. */
 import { SqlError } from '../../errors.js';
 import { convert } from '../../values/convert.js';
 import { BIGINT, DOUBLE, NUMERIC, TIMESTAMP, VARCHAR, variantOf } from '../../values/types.js';
