@@ -1,4 +1,4 @@
-/** Tracks reading up to the end offsets that the partitions had when reading began. */
+/** Reads up to the end offsets that the partitions had when reading began. */
 import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
 
 const LOOK_MS = 50;

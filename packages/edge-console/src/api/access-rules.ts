@@ -1,4 +1,4 @@
-/** Console API for users and their passwords, ACLs and quotas. */
+/** Console API for users (including passwords), ACLs and quotas. */
 import { ruleKey } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential, SCRAM_MECHANISMS } from '@barnabas/rpc';

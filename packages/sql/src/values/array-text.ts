@@ -1,4 +1,4 @@
-/** Formats arrays in PostgreSQL's text representation. */
+/** Parses arrays in PostgreSQL's text representation. */
 
 /** Of `{1,"a b",NULL}`; undefined for what is no such text. */
 export function arrayItems(text: string): readonly (string | null)[] | undefined {
