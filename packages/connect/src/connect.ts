@@ -39,9 +39,24 @@ export interface ConnectOptions {
   readonly version?: string;
 }
 
+/**
+ * Runs a Connect worker and its REST API in the current process.
+ *
+ * @example
+ * ```ts
+ * import { ConnectWorker } from '@barnabas/connect';
+ *
+ * const worker = await ConnectWorker.start({
+ *   modules: ['@barnabas/connectors'],
+ *   config: { 'bootstrap.servers': 'localhost:7700', listeners: 'http://127.0.0.1:0' },
+ * });
+ * console.log(`The REST API is at ${worker.url}`);
+ * await worker.close();
+ * ```
+ */
 export class ConnectWorker {
   private constructor(
-    /** Where the REST interface answers. */
+    /** The base URL of the REST API. */
     readonly url: string,
     readonly operations: Operations,
     private readonly rest: RestServer,

@@ -1,4 +1,7 @@
-/** Which versions a new schema is compared with, and in which direction, by the level of its subject. */
+/**
+ * Applies a subject's compatibility level, which determines the versions that a new schema is checked against, and in
+ * which direction.
+ */
 import { languageOf } from './languages.js';
 import type { ParsedSchema, SchemaType } from './schema.js';
 
@@ -16,13 +19,13 @@ export type CompatibilityLevel = (typeof COMPATIBILITY_LEVELS)[number];
 export interface ComparedVersion {
   readonly version: number;
   readonly type: SchemaType;
-  /** Called only for versions that count. */
+  /** Called only for the versions that are checked. */
   readonly parsed: () => ParsedSchema;
 }
 
 const MAX_PROBLEMS = 100;
 
-/** What stands in the way of the new schema. `earlier`: from the oldest to the latest. */
+/** Lists the new schema's incompatibilities. `earlier` is ordered from oldest to latest. */
 export function compatibilityProblems(
   level: CompatibilityLevel,
   type: SchemaType,

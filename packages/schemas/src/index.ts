@@ -1,4 +1,4 @@
-/** Schemas of records for programs. The registry of nodes is ./registry. */
+/** Schema-based serialization for applications. The server-side registry is in ./registry. */
 export { SchemaSerde } from './codec/schema-serde.js';
 export type { EncodeOptions, SchemaReader, SchemaWriter } from './codec/schema-serde.js';
 export { headerOf, readIndexes, withHeader, writeIndexes } from './codec/framing.js';

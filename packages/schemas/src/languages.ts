@@ -1,4 +1,4 @@
-/** The languages there are, and what is the same for all: limits, and the error of a text that is no schema. */
+/** The supported schema formats, with their common limits and the error for an invalid schema. */
 import { avro } from './avro/index.js';
 import { json } from './json/index.js';
 import { protobuf } from './protobuf/index.js';
@@ -11,7 +11,7 @@ const LANGUAGES: Readonly<Partial<Record<SchemaType, SchemaLanguage>>> = {
   PROTOBUF: protobuf as SchemaLanguage,
 };
 
-/** Of one text; a record of the topic must hold it. */
+/** The maximum length of a schema, which must fit in one record of the registry's topic. */
 export const MAX_SCHEMA_CHARACTERS = 1_000_000;
 
 export function languageOf(type: SchemaType): SchemaLanguage {

@@ -1,6 +1,6 @@
 /**
- * What the registry and its clients know of a schema whatever its language, and what each language has to offer.
- * Languages do no I/O: what a schema refers to is given with it.
+ * Format-independent schema types shared by the registry and its clients, and the interface that each schema format
+ * implements. Formats perform no I/O: referenced schemas are passed in.
  */
 import { BarnabasError } from '@barnabas/protocol';
 
@@ -8,32 +8,32 @@ export const SCHEMA_TYPES = ['AVRO', 'JSON', 'PROTOBUF'] as const;
 export type SchemaType = (typeof SCHEMA_TYPES)[number];
 
 export interface SchemaReference {
-  /** How the schema calls it. */
+  /** The name by which the referring schema imports it. */
   readonly name: string;
   readonly subject: string;
   readonly version: number;
 }
 
-/** A schema that another refers to, without what it refers to itself. */
+/** A referenced schema, without its own references. */
 export interface ReferredSchema {
   readonly name: string;
   readonly text: string;
 }
 
-/** A schema with all that it needs: those first that others refer to. */
+/** A schema with its transitive references, dependencies first. */
 export interface SchemaSource {
   readonly text: string;
   readonly references: readonly ReferredSchema[];
 }
 
 export interface ParsedSchema {
-  /** As it is stored and given to clients. */
+  /** The text as stored and returned to clients. */
   readonly text: string;
-  /** The same for two texts that say the same. */
+  /** The canonical form, which is identical for equivalent schemas. */
   readonly canonical: string;
 }
 
-/** How messages call the two schemas: `the new schema`, `version 3`. */
+/** The names of the two schemas in error messages, such as `the new schema` and `version 3`. */
 export interface SideNames {
   readonly reader: string;
   readonly writer: string;
@@ -41,17 +41,20 @@ export interface SideNames {
 
 export interface SchemaLanguage<Parsed extends ParsedSchema = ParsedSchema> {
   /**
-   * Throws an Error that says what is wrong. `isNew`: rules that older registries did not have hold too; what is stored
-   * must still be read.
+   * Throws an Error that describes the problem. `isNew` also enforces rules that older registries lacked; stored
+   * schemas are exempt so that they remain readable.
    */
   parse(source: SchemaSource, isNew: boolean): Parsed;
-  /** Why records written by `writer` cannot all be read by `reader`; each says where. Empty: they can. */
+  /**
+   * Lists the reasons, each with its location, why `reader` cannot read all records written with `writer`. Empty if
+   * they are compatible.
+   */
   problems(reader: Parsed, writer: Parsed, names: SideNames): readonly string[];
   /** Whether `given` is the form in which clients send `stored`, although their canonical texts differ. */
   isFormOf?(given: Parsed, stored: Parsed): boolean;
 }
 
-/** The numbers that Confluent's registry has for what can go wrong. */
+/** The error codes of Confluent's registry. */
 export const REGISTRY_CODES = {
   subjectNotFound: 40401,
   versionNotFound: 40402,
@@ -80,7 +83,7 @@ const ERROR_NAMES = {
   422: 'INVALID_REQUEST',
 } as const;
 
-/** The error of the table for one of these, with its number. */
+/** Creates the Barnabas error for a registry error, including its registry code. */
 export function registryError(kind: keyof typeof REGISTRY_CODES, message: string): BarnabasError {
   const registryCode = REGISTRY_CODES[kind];
   const group = String(registryCode).slice(0, 3) as unknown as keyof typeof ERROR_NAMES;

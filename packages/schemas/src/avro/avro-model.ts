@@ -1,6 +1,6 @@
 /**
- * Avro schemas as the specification has them: names resolved, rules checked. Attributes that Avro gives no meaning are
- * kept in the canonical text, as two schemas that differ in them are not the same.
+ * Parses Avro schemas according to the specification, resolving names and checking its rules. Attributes that Avro does
+ * not interpret stay in the canonical text, because schemas that differ in them are distinct.
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { ParsedSchema, SchemaSource } from '../schema.js';
@@ -24,7 +24,7 @@ export interface AvroField {
 
 export interface AvroRecord extends Named {
   readonly kind: 'record';
-  /** Filled in once they are read: a record may contain itself. */
+  /** Populated after the fields are parsed, because a record may be recursive. */
   readonly fields: AvroField[];
 }
 
@@ -54,9 +54,9 @@ export const TIME_TYPES = {
 
 export type AvroType = { readonly logicalType?: LogicalType | undefined } & (
   | { readonly kind: Exclude<Primitive, 'int' | 'long' | 'bytes'> }
-  /** Of logical types that count from 1970 on: how many milliseconds one is. */
+  /** For logical types that count from the Unix epoch, the length of one unit in milliseconds. */
   | { readonly kind: 'int' | 'long'; readonly unitMs?: number | undefined }
-  /** Of decimals: how many digits are behind the point. */
+  /** For decimals, the number of digits after the decimal point. */
   | { readonly kind: 'bytes'; readonly scale?: number | undefined }
   | AvroRecord
   | AvroEnum
@@ -68,11 +68,11 @@ export type AvroType = { readonly logicalType?: LogicalType | undefined } & (
 
 export interface AvroSchema extends ParsedSchema {
   readonly type: AvroType;
-  /** The same schema without references. */
+  /** Returns the schema with its references inlined. */
   resolved(): ParsedSchema;
 }
 
-/** Throws an Error that says what is wrong. */
+/** Parses an Avro schema. Throws an Error that describes the problem if it is invalid. */
 export function parseAvro({ text, references }: SchemaSource, isNew: boolean): AvroSchema {
   const reader = new Reader(isNew);
   const referenced = references.map((reference) => reader.read(jsonOf(reference.text), '').canonical);

@@ -1,6 +1,6 @@
 /**
- * Records of an Avro schema and values of a program. A value of a union is what it is, without the name of its type, which
- * may be given to choose one: {"string": "x"}. Decimals are texts, longs beyond 2^53 bigints.
+ * Converts between Avro records and JavaScript values. Union values are unwrapped, but a branch can be selected
+ * explicitly when encoding: {"string": "x"}. Decimals are strings, and longs beyond 2^53 are bigints.
  */
 import { Type } from 'avsc';
 import { bytesOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';

@@ -1,4 +1,4 @@
-/** Avro's longs as bigints, for the codec of schemas and Connect's converter. */
+/** Represents Avro longs as bigints, for the schema codec and Connect's Avro converter. */
 import { types } from 'avsc';
 import type { Type } from 'avsc';
 
@@ -16,7 +16,7 @@ const longType = types.LongType.__with({
   compare: (one: bigint, other: bigint) => (one === other ? 0 : one < other ? -1 : 1),
 });
 
-/** A `typeHook` of avsc. */
+/** An avsc `typeHook` that represents longs as bigints. */
 export function exactLongs(schema: unknown): Type | undefined {
   const type = typeof schema === 'object' && schema !== null && 'type' in schema ? schema.type : schema;
   return type === 'long' ? longType : undefined;

@@ -1,4 +1,4 @@
-/** Avro as a language of schemas. */
+/** Support for the Avro schema format. */
 import type { SchemaLanguage } from '../schema.js';
 import { avroProblems } from './avro-compatibility.js';
 import { parseAvro } from './avro-model.js';

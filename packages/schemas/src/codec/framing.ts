@@ -1,7 +1,7 @@
 /**
- * What stands before the value in a record whose schema is registered, as Confluent's serializers write it: a zero byte
- * and the schema's id in four. In records of Protobuf follows which message of the schema it is: how many indexes there
- * are, then the index on each level of nesting, as zigzag varints. A single 0 stands for the first message.
+ * Confluent's wire format for values with a registered schema: a zero byte and a four-byte schema id precede the
+ * payload. For Protobuf, the message indexes follow as zigzag varints: their count, then the index at each nesting
+ * level. A single 0 denotes the schema's first message.
  */
 const HEADER_BYTES = 5;
 
@@ -11,7 +11,7 @@ export function withHeader(id: number, ...parts: readonly Uint8Array[]): Buffer 
   return Buffer.concat([header, ...parts]);
 }
 
-/** undefined for a record without a registered schema. */
+/** Parses the schema id prefix. Returns undefined if the bytes do not have one. */
 export function headerOf(bytes: Uint8Array): { readonly id: number; readonly payload: Buffer } | undefined {
   if (bytes.length < HEADER_BYTES || bytes[0] !== 0) return undefined;
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -30,7 +30,7 @@ export function writeIndexes(indexes: readonly number[]): Buffer {
   );
 }
 
-/** Throws an Error for a record that does not say it. */
+/** Reads the Protobuf message indexes. Throws an Error if they are missing or malformed. */
 export function readIndexes(bytes: Uint8Array): { readonly indexes: readonly number[]; readonly end: number } {
   let end = 0;
   const next = (): number => {

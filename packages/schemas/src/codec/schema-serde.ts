@@ -1,7 +1,6 @@
 /**
- * Records whose schema is registered, for programs: the id before the value is looked up, and the value read or written by
- * its schema. Schemas never change, so each is asked for once; the latest version of a subject is asked for again after a
- * while.
+ * Serializes and deserializes values using schemas from the registry. Schemas are immutable, so each is fetched only
+ * once. The latest version of a subject is cached and refreshed periodically.
  */
 import type { BarnabasClient, RegisteredSchema, SchemaAdmin } from '@barnabas/client';
 import { avroCodec } from '../avro/avro-values.js';
@@ -12,15 +11,15 @@ import { headerOf, withHeader } from './framing.js';
 import type { DecodeOptions, ValueCodec } from './value-codec.js';
 
 export interface EncodeOptions {
-  /** Default: the latest. */
+  /** The schema version to encode with. Default: the latest. */
   readonly version?: number;
-  /** Of a Protobuf schema with several messages: its name. Default: the first one. */
+  /** The message name, for a Protobuf schema with several messages. Default: the first message. */
   readonly message?: string;
 }
 
 export interface SchemaWriter {
   readonly schema: RegisteredSchema;
-  /** Throws an Error that names the field for a value that the schema does not allow. */
+  /** Encodes a value. Throws an Error that names the field if the value does not match the schema. */
   encode(value: unknown): Buffer;
 }
 
@@ -43,12 +42,12 @@ export class SchemaSerde {
     this.#now = () => clock.monotonic();
   }
 
-  /** The value with its schema's id, as Confluent's serializers write it. `subject`: `TOPIC-value` or `TOPIC-key`. */
+  /** Encodes a value with its schema id, in Confluent's wire format. `subject` is `TOPIC-value` or `TOPIC-key`. */
   async encode(subject: string, value: unknown, options?: EncodeOptions): Promise<Buffer> {
     return (await this.writer(subject, options)).encode(value);
   }
 
-  /** null for a tombstone. Rejects for bytes without a schema's id. */
+  /** Decodes a value, or returns null for a tombstone. Rejects if the bytes do not start with a schema id. */
   async decode<T = unknown>(bytes: Uint8Array | null): Promise<T | null> {
     if (bytes === null) return null;
     const id = headerOf(bytes)?.id;
@@ -56,7 +55,7 @@ export class SchemaSerde {
     return (await this.reader(id)).decode(bytes) as T;
   }
 
-  /** What encodes many values without waiting. */
+  /** Returns a writer that encodes values synchronously for a subject. */
   writer(subject: string, { version = -1, message }: EncodeOptions = {}): Promise<SchemaWriter> {
     const key = JSON.stringify([subject, version, message]);
     const known = this.#writers.get(key);
@@ -74,7 +73,7 @@ export class SchemaSerde {
     return { schema, encode: (value) => withHeader(schema.id, codec.encode(value)) };
   }
 
-  /** What decodes many records without waiting. */
+  /** Returns a reader that decodes records synchronously for a schema id. */
   reader(id: number): Promise<SchemaReader> {
     const known = this.#readers.get(id);
     if (known !== undefined) return known;

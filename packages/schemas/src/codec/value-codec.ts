@@ -1,12 +1,12 @@
-/** Between values of a program and the bytes of one schema. */
+/** The interface for converting between JavaScript values and one schema's serialized form. */
 export interface ValueCodec {
-  /** Throws an Error that names the field for a value that the schema does not allow. */
+  /** Encodes a value. Throws an Error that names the field if the value does not match the schema. */
   encode(value: unknown): Buffer;
   decode(bytes: Buffer, options?: DecodeOptions): unknown;
 }
 
 export interface DecodeOptions {
-  /** Numbers that are times by their schema, as the logical types of Avro, come as Date. */
+  /** Decodes numbers that the schema marks as times, such as Avro's logical types, as Date objects. */
   readonly hasDates?: boolean;
 }
 
@@ -24,18 +24,18 @@ export function wrong(path: string, expected: string, value: unknown): Error {
 
 export const within = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`);
 
-/** Bytes, or base64 where values come from JSON. */
+/** Accepts bytes, or a base64 string for values that come from JSON. */
 export function bytesOf(value: unknown): Buffer | undefined {
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   if (typeof value !== 'string' || !/^[A-Za-z0-9+/]*={0,2}$/.test(value) || value.length % 4 !== 0) return undefined;
   return Buffer.from(value, 'base64');
 }
 
-/** A number where it holds all digits. */
+/** Converts a bigint to a number if no precision is lost. */
 export const shortened = (value: bigint): number | bigint =>
   value >= Number.MIN_SAFE_INTEGER && value <= Number.MAX_SAFE_INTEGER ? Number(value) : value;
 
-/** undefined for what is no whole number of so many bits. */
+/** Returns undefined unless the value is an integer that fits in `bits` bits. */
 export function wholeOf(value: unknown, bits: 32 | 64, isUnsigned = false): bigint | undefined {
   const isText = typeof value === 'string' && bits === 64 && /^-?\d{1,20}$/.test(value);
   if (!isText && typeof value !== 'bigint' && !(typeof value === 'number' && Number.isInteger(value))) return undefined;

@@ -1,4 +1,4 @@
-/** JSON Schema as a language of schemas. */
+/** Support for the JSON Schema format. */
 import type { SchemaLanguage } from '../schema.js';
 import { jsonProblems } from './json-compatibility.js';
 import { parseJsonSchema } from './json-document.js';

@@ -1,9 +1,9 @@
 /**
- * Whether every value that one JSON schema allows is allowed by another. Where that cannot be decided from the schemas
- * alone, the answer is no. Confluent's rules come out of it, of open and closed content models for example: a property
- * that was not named before could have had any value, unless additionalProperties forbade it.
+ * Checks whether every value that one JSON schema accepts is also accepted by another. If the schemas alone cannot
+ * decide this, they are incompatible. Confluent's rules, such as those for open and closed content models, follow from
+ * this definition: a previously undeclared property could have had any value unless additionalProperties forbade it.
  *
- * One rule is Confluent's own: a property with a default value need not be there.
+ * One rule is specific to Confluent: a property with a default value may be absent.
  */
 import type { SideNames } from '../schema.js';
 import { isObject } from './json-document.js';

@@ -1,4 +1,4 @@
-/** JSON schemas: valid by the draft that they name, and with a way from each `$ref` to what it means. */
+/** Validates JSON schemas against their declared draft and resolves their `$ref`s. */
 import type Ajv from 'ajv';
 import type { AnySchemaObject, Options } from 'ajv';
 import type addFormats from 'ajv-formats';
@@ -11,14 +11,14 @@ export type Node = boolean | JsonObject;
 
 export interface JsonSchema extends ParsedSchema {
   readonly root: Node;
-  /** What a `$ref` within the document means, and the document that this is in. */
+  /** Resolves a `$ref` to its target and the document that contains the target. */
   readonly resolve: (reference: string, from: Document) => Located;
   readonly document: Document;
 }
 
 export interface Document {
   readonly root: Node;
-  /** By `$id`, `$anchor` and the like. */
+  /** Subschemas by `$id`, `$anchor` and similar keywords. */
   readonly named: ReadonlyMap<string, Node>;
 }
 
@@ -42,7 +42,7 @@ interface AjvModule {
   readonly default: new (options: Options) => Ajv;
 }
 
-/** By the draft that the schema names; draft 7 if it names none that is known. */
+/** Creates a validator for the schema's declared draft, or for draft 7 if it declares no known draft. */
 export function makeValidator(root: unknown): Validator {
   const name = isObject(root) ? String(root['$schema'] ?? '') : '';
   const validator = new (ajvFor(name).default)(OPTIONS);
@@ -59,7 +59,7 @@ function ajvFor(name: string): AjvModule {
 
 const KNOWN = /draft-0[47]|2019-09|2020-12/;
 
-/** Draft 6 is draft 7 with less. Another `$schema` is one of the user's own. */
+/** Draft 6 is a subset of draft 7. Any other `$schema` is treated as user-defined. */
 export function withKnownDraft(root: Node): AnySchemaObject | boolean {
   if (typeof root === 'boolean') return root;
   const { $schema: name, ...rest } = root;
@@ -119,7 +119,7 @@ function isPattern(text: string): boolean {
   }
 }
 
-/** Schemas within schemas. Values such as those of `enum` and `const` are none. */
+/** Iterates over nested schemas. Literal values, such as those of `enum` and `const`, are skipped. */
 export function* nodesIn(node: unknown): Generator<JsonObject> {
   const waiting = [node];
   while (waiting.length > 0) {

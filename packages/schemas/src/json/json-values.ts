@@ -1,4 +1,4 @@
-/** Records of a JSON schema: JSON that the schema allows. Numbers keep all their digits. */
+/** Encodes and decodes JSON records that conform to a JSON schema. Numbers keep their full precision. */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';

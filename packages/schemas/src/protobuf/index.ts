@@ -1,4 +1,4 @@
-/** Protocol Buffers as a language of schemas. */
+/** Support for the Protocol Buffers schema format. */
 import type { ParsedSchema, ReferredSchema, SchemaLanguage, SchemaSource } from '../schema.js';
 import { protoProblems } from './proto-compatibility.js';
 import type { ProtoSide } from './proto-compatibility.js';
@@ -62,7 +62,7 @@ function collect(
   }
 }
 
-/** The FileDescriptorProto in base64, which clients in Python ask for. */
+/** Returns the base64-encoded FileDescriptorProto, which Python clients request. */
 export function serializedProto(text: string, references: readonly ReferredSchema[]): string {
   return Buffer.from(writeDescriptor(parseProto({ text, references }, false))).toString('base64');
 }

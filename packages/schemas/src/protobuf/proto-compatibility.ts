@@ -1,6 +1,7 @@
 /**
- * Whether messages of one .proto file can be read by another, as Confluent's registry judges it: after "Updating a message
- * type" of Protocol Buffers' own guide, and no message may go, as records name theirs.
+ * Checks whether one .proto file can read the messages of another, as Confluent's registry does. The rules follow
+ * "Updating a message type" in the Protocol Buffers guide. In addition, no message may be removed, because records
+ * refer to their message type.
  */
 import type { SideNames } from '../schema.js';
 import { isMessage } from './proto-file.js';
@@ -8,9 +9,9 @@ import type { ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js
 
 export interface ProtoSide {
   readonly file: ProtoFile;
-  /** Of the file and all that it imports. */
+  /** The types of the file and all its imports. */
   readonly types: Types;
-  /** Of all these files. */
+  /** The packages of the file and all its imports. */
   readonly packages: readonly string[];
 }
 

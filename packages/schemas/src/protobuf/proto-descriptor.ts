@@ -1,6 +1,6 @@
 /**
- * FileDescriptorProto, the form that compilers give a .proto file: what some clients register, and ask for. Options that
- * are extensions are left out, as their definitions are not at hand.
+ * Converts to and from FileDescriptorProto, the compiled form of a .proto file, which some clients register and
+ * request. Extension options are omitted because their definitions are unavailable.
  */
 import { FileDescriptorProto } from 'protobufjs/ext/descriptor';
 import { isMessage } from './proto-file.js';

@@ -1,6 +1,6 @@
 /**
- * A .proto file as data, whether it came as text or as the FileDescriptorProto that some clients send instead. Types of
- * fields are by their full names, with a dot before, as far as they are known.
+ * The model of a .proto file, parsed from text or from the FileDescriptorProto that some clients send. Field types that
+ * can be resolved are fully qualified, with a leading dot.
  */
 import { common, parse, Root } from 'protobufjs';
 import type { Enum, Field, MapField, NamespaceBase, ReflectionObject, Service, Type } from 'protobufjs';
@@ -10,11 +10,11 @@ export type Options = Readonly<Record<string, unknown>>;
 export interface ProtoField {
   readonly name: string;
   readonly number: number;
-  /** undefined: proto3's own, which is neither. */
+  /** Undefined for a proto3 field without a label. */
   readonly label: 'optional' | 'required' | 'repeated' | undefined;
-  /** A scalar's name, or that of a message or enum. Of a map: of its values. */
+  /** The name of a scalar, message or enum type. For a map, the value type. */
   readonly type: string;
-  /** Of maps. */
+  /** The key type of a map. */
   readonly keyType?: string | undefined;
   readonly oneof?: string | undefined;
   readonly options: Options;
@@ -33,9 +33,9 @@ export interface ProtoMessage {
   readonly fields: readonly ProtoField[];
   readonly messages: readonly ProtoMessage[];
   readonly enums: readonly ProtoEnum[];
-  /** Names, also of those without fields. Not printed. */
+  /** The names of the oneofs, including those without fields. Not printed. */
   readonly oneofs?: readonly string[];
-  /** Numbers from and to, both included, and names. */
+  /** Reserved field number ranges (inclusive) and names. */
   readonly reserved: readonly (readonly [number, number] | string)[];
   readonly extensionRanges: readonly (readonly [number, number])[];
   readonly options: Options;
@@ -58,11 +58,14 @@ export interface ProtoFile {
   readonly enums: readonly ProtoEnum[];
   readonly services: readonly { readonly name: string; readonly methods: readonly ProtoMethod[] }[];
   readonly options: Options;
-  /** Of a text: what it declares beyond the other members, such as options of enum values. Empty: nothing. */
+  /**
+   * For a file parsed from text, the declarations that the other members do not capture, such as enum value options.
+   * Empty if there are none.
+   */
   readonly unprinted?: string;
 }
 
-/** Files that schemas import without a reference. Those of Google are in protobufjs. */
+/** Files that a schema can import without a reference. Google's well-known types come from protobufjs. */
 export const KNOWN_FILES: Readonly<Record<string, string>> = {
   'confluent/meta.proto':
     'syntax = "proto3"; package confluent; message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }',
@@ -74,7 +77,7 @@ export const KNOWN_FILES: Readonly<Record<string, string>> = {
     'syntax = "proto3"; package google.type; message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }',
 };
 
-/** Whether an import that was not given as a reference is a file that compilers bring. */
+/** Whether an import without a reference is a file that ships with compilers. */
 export const isBuiltIn = (path: string): boolean => /^(google|confluent)\//.test(path);
 
 /** protobufjs looks at all fields of a message for each that it adds. */
@@ -186,7 +189,7 @@ export const SCALARS = new Set([
   ...['fixed32', 'fixed64', 'sfixed32', 'sfixed64', 'bool', 'string', 'bytes'],
 ]);
 
-/** A message or an enum, by its full name with a dot before. */
+/** Messages and enums by fully qualified name, with a leading dot. */
 export type Types = ReadonlyMap<string, ProtoMessage | ProtoEnum>;
 
 export const isMessage = (type: ProtoMessage | ProtoEnum | undefined): type is ProtoMessage =>
@@ -205,7 +208,7 @@ export function typesIn({ package: name, messages, enums }: ProtoFile): Types {
   return found;
 }
 
-/** The file of that path, where compilers bring it. */
+/** Returns the built-in file at this path, if there is one. */
 export function builtIn(path: string): ProtoFile | undefined {
   const text = KNOWN_FILES[path];
   if (text !== undefined) return readProtoText(text);
@@ -218,8 +221,8 @@ export function builtIn(path: string): ProtoFile | undefined {
 }
 
 /**
- * The file with full names instead of relative ones. Throws an Error for a type that is nowhere, unless a file that is
- * not known here could have it.
+ * Returns the file with relative type names fully qualified. Throws an Error for an undefined type, unless an
+ * unavailable import could define it.
  */
 export function withFullNames(file: ProtoFile, known: Types, isComplete: boolean): ProtoFile {
   const find = (name: string, scope: string): string => {

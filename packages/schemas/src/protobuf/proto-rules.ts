@@ -1,6 +1,6 @@
 /**
- * What protoc refuses of a .proto file that can be read: numbers, names and labels that are not allowed, or taken. Its
- * words are protoc's, as people look them up. Pure.
+ * The semantic checks that protoc applies to a parsed .proto file: invalid or duplicate numbers, names and labels. The
+ * messages match protoc's, so that users can search for them. Pure.
  */
 import { isMessage } from './proto-file.js';
 import type { Options, ProtoEnum, ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js';
@@ -10,7 +10,7 @@ const LAST_NUMBER = 536_870_911;
 const [FIRST_OWN, LAST_OWN] = [19_000, 19_999];
 const KEY_TYPES = /^(?:u?int|s(?:int|fixed)|fixed)(?:32|64)$|^bool$|^string$/;
 
-/** Throws an Error for the first rule that is broken. `types`: of the file and of all that it imports. */
+/** Throws an Error for the first violation. `types` covers the file and all its imports. */
 export function checkProto(file: ProtoFile, types: Types): void {
   new Rules(file, types).check();
 }

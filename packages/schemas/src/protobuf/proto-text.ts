@@ -1,4 +1,4 @@
-/** The text of a .proto file, always the same for the same file. */
+/** Prints a .proto file deterministically. */
 import type { Options, ProtoEnum, ProtoField, ProtoFile, ProtoMessage } from './proto-file.js';
 
 const LAST_NUMBER = 536_870_911;

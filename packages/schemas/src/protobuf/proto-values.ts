@@ -1,6 +1,7 @@
 /**
- * Records of a Protobuf schema and values of a program: fields by the names that the .proto file has, enums by names,
- * times as Dates, 64-bit numbers beyond 2^53 as bigints. In the other direction texts do for both.
+ * Converts between Protobuf records and JavaScript values. Fields keep their .proto names, enums are represented by
+ * name, times are Dates, and 64-bit integers beyond 2^53 are bigints. When encoding, strings are accepted for the last
+ * two.
  */
 import { timeOfField } from '@barnabas/common/text';
 import { common, parse, Root, Type } from 'protobufjs';
@@ -11,7 +12,7 @@ import type { Fields, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { KNOWN_FILES } from './proto-file.js';
 
-/** `message`: with or without its package; default the first one. Throws an Error where there is no such message. */
+/** `message` may include the package, and defaults to the first message. Throws an Error if it does not exist. */
 export function protoCodec({ text, references }: SchemaSource, message?: string): ValueCodec {
   const root = new Root();
   const files = new Map([...Object.entries(KNOWN_FILES), ...references.map((one) => [one.name, one.text] as const)]);

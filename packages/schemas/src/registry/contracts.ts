@@ -21,7 +21,10 @@ const RULE_MODES = {
 } as const;
 const RULE_NAME = /^[\p{L}_][\p{L}\p{Nd}_-]{0,255}$/u;
 
-/** Absent parts come from the previous version. The result lies between the configured defaults and overrides. */
+/**
+ * Omitted parts are inherited from the previous version. The result is layered over the configured defaults and under
+ * the overrides.
+ */
 export function inheritedContract(given: Contract, previous: Contract | undefined, config: Fields): Contract {
   const metadata = [config['defaultMetadata'], given.metadata ?? previous?.metadata, config['overrideMetadata']];
   const ruleSets = [config['defaultRuleSet'], given.ruleSet ?? previous?.ruleSet, config['overrideRuleSet']];
@@ -65,7 +68,7 @@ export function propertyOf({ metadata }: Contract, name: string): string | undef
 
 export const versionProperty = (contract: Contract): string | undefined => propertyOf(contract, VERSION_PROPERTY);
 
-/** `version` undefined removes the property. */
+/** Sets the version property, or removes it if `version` is undefined. */
 export function withVersionProperty<C extends Contract>(contract: C, version: number | undefined): C {
   const metadata = objectOf(contract.metadata);
   const properties = withoutEmpty({ ...objectOf(metadata['properties']), [VERSION_PROPERTY]: version?.toString() });

@@ -1,4 +1,7 @@
-/** Deletes versions and subjects: softly first, which keeps their ids readable, then permanently. Pure, as registration.ts. */
+/**
+ * Deletes versions and subjects. A soft delete, which keeps ids readable, precedes a permanent delete. Pure, like
+ * registration.ts.
+ */
 import type { StateDecision } from '@barnabas/client';
 import { registryError } from '../schema.js';
 import { deletionRecord, highestIdRecord, schemaRecord, schemaTombstone } from './records.js';
@@ -7,7 +10,7 @@ import { checkWritable, settingTombstones } from './settings.js';
 import type { RegistryState } from './state.js';
 import { noSubject, versionOf } from './subjects.js';
 
-/** Returns the deleted versions. `version` undefined: all; -1: the latest. */
+/** Returns the deleted versions. `version` is undefined for all versions, or -1 for the latest. */
 export function remove(
   state: RegistryState,
   subject: string,

@@ -1,4 +1,4 @@
-/** The registry for nodes: the topic, its records, and SchemaService; and how records name their schemas. */
+/** The server-side schema registry: its topic and records, SchemaService, and the wire format for schema ids. */
 export { headerOf } from '../codec/framing.js';
 export { SchemaRegistry } from './schema-registry.js';
 export type { SchemaRegistryParts } from './schema-registry.js';

@@ -1,6 +1,6 @@
 /**
- * The records of `_schemas`, as Confluent's registry writes and reads them: JSON keys whose `keytype` says what they are
- * about. Records of other kinds (CONTEXT) and texts that are no JSON are passed over.
+ * The records of `_schemas`, in the format of Confluent's registry: JSON keys whose `keytype` gives the record type.
+ * Records of other types (CONTEXT) and invalid JSON are skipped.
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { SCHEMA_TYPES } from '../schema.js';
@@ -14,22 +14,22 @@ export interface StoredSchema {
   readonly type: SchemaType;
   readonly text: string;
   readonly references: readonly SchemaReference[];
-  /** Of data contracts; given back as they are. */
+  /** Data contract metadata, returned unchanged. */
   readonly metadata?: object | undefined;
   readonly ruleSet?: object | undefined;
-  /** Softly: it can still be found by its id. */
+  /** Whether the version is soft-deleted. It can still be looked up by id. */
   readonly deleted: boolean;
 }
 
-/** `subject` undefined: of all subjects without their own. `value` undefined: the setting is gone. */
+/** A parsed record. An undefined `subject` denotes the global default, and an undefined `value` removes the setting. */
 export type StoredRecord =
   | { readonly kind: 'schema'; readonly subject: string; readonly version: number; readonly value?: StoredSchema }
   | { readonly kind: 'config' | 'mode'; readonly subject: string | undefined; readonly value?: Fields }
-  /** All versions up to this one are deleted softly. */
+  /** Soft-deletes all versions up to this one. */
   | { readonly kind: 'deletion'; readonly subject: string; readonly version: number }
-  /** Ids up to this one were given, whatever has become of their schemas. */
+  /** All ids up to this one have been assigned, even if their schemas were deleted. */
   | { readonly kind: 'highest'; readonly id: number }
-  /** All that there is of the subject is gone. */
+  /** Removes the subject entirely. */
   | { readonly kind: 'clearing'; readonly subject: string };
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -113,7 +113,7 @@ export function schemaRecord(schema: StoredSchema): KeyAndValue {
   return { key: schemaKey(schema), value: stringifyJson(value) };
 }
 
-/** For good. */
+/** Builds the tombstone that permanently deletes a version. */
 export function schemaTombstone(at: Pick<StoredSchema, 'subject' | 'version'>): KeyAndValue {
   return { key: schemaKey(at), value: null };
 }
@@ -127,14 +127,14 @@ export function deletionRecord(subject: string, version: number): KeyAndValue {
 }
 
 /**
- * Written when a schema is deleted for good, as its id must not be given again. For Confluent's registry such a record
- * means nothing.
+ * Written when a schema is permanently deleted, so that its id is never reused. Confluent's registry ignores this
+ * record.
  */
 export function highestIdRecord(highestId: number): KeyAndValue {
   return { key: JSON.stringify({ keytype: 'NOOP', magic: 0 }), value: JSON.stringify({ highestId }) };
 }
 
-/** `fields` undefined: the subject has none of its own any more. */
+/** Builds a setting record. If `fields` is undefined, it removes the subject's own setting. */
 export function settingRecord(
   keytype: 'CONFIG' | 'MODE' | 'DELETE_SUBJECT',
   subject: string | undefined,

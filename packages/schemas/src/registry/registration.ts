@@ -1,10 +1,11 @@
 /**
- * Registers schemas, looks them up and checks their compatibility, by the rules of Confluent's registry. Pure: a decision
- * returns the records to append directly after those that the state has seen, and the response once they are committed.
+ * Registers schemas, looks them up and checks their compatibility, following the rules of Confluent's registry. Pure: a
+ * decision returns the records to append directly after those already applied, and the response to send once they are
+ * committed.
  *
  * Invariants:
  *   RG1  the response names a version that the state has, or will have after the records are applied
- *   RG2  a registration never changes what an existing id or version stands for
+ *   RG2  a registration never changes what an existing id or version refers to
  */
 import type { StateDecision } from '@barnabas/client';
 import { compatibilityProblems } from '../compatibility.js';
@@ -29,9 +30,9 @@ import { LATEST, checkSubject, invalidVersion, noSubject, noVersion } from './su
 
 export interface Registration extends SchemaContent {
   readonly subject: string;
-  /** The id in another registry, in mode IMPORT. */
+  /** In IMPORT mode, the schema's id in the original registry. */
   readonly id?: number | undefined;
-  /** In mode IMPORT any unused version. Otherwise the next one, or -1 for a schema that must become the latest. */
+  /** In IMPORT mode, any unused version. Otherwise the next version, or -1 if the schema must become the latest. */
   readonly version?: number | undefined;
 }
 
@@ -138,7 +139,9 @@ function storedOf(
   return { ...at, type, text, references, metadata, ruleSet, deleted: false };
 }
 
-/** The reasons why the schema cannot be registered. `version`: compare only with this one; -1: with the latest. */
+/**
+ * Lists the reasons why the schema cannot be registered. `version` limits the check to one version (-1 for the latest).
+ */
 export function check(
   state: RegistryState,
   subject: string,

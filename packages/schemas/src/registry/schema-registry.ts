@@ -1,6 +1,7 @@
 /**
- * The registry of one node: the state that all nodes share in `_schemas`. Unlike in Confluent's registry no node leads:
- * each appends on the condition that the log ends where it has read to, so the partition's leader decides every race.
+ * One node's schema registry, backed by the shared `_schemas` topic. Unlike Confluent's registry, it has no leader
+ * node. Each node appends on the condition that the log still ends at the offset it has read to, so the partition
+ * leader resolves every race.
  */
 import { SharedState } from '@barnabas/client';
 import type { ClusterRouter, StateDecision } from '@barnabas/client';
@@ -11,7 +12,7 @@ import { RegistryState } from './state.js';
 
 export interface SchemaRegistryParts {
   readonly router: ClusterRouter;
-  /** Resolves when this node knows of the topic. */
+  /** Creates the topic. Resolves once it appears in this node's metadata. */
   readonly makeTopic: () => Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-/** SchemaService as gateways and brokers serve it: requests checked, answers from the registry. */
+/** The SchemaService of gateways and brokers, which validates requests and serves them from the registry. */
 import { BarnabasError, parseJson, stringifyJson, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { FaultListener, ServiceRegistration } from '@barnabas/rpc';

@@ -1,4 +1,4 @@
-/** Changes the configuration and the mode of a subject, or of the whole registry. Pure, as registration.ts. */
+/** Changes the configuration and mode of a subject or of the whole registry. Pure, like registration.ts. */
 import type { StateDecision } from '@barnabas/client';
 import { stringifyJson } from '@barnabas/protocol';
 import { COMPATIBILITY_LEVELS } from '../compatibility.js';
@@ -10,13 +10,13 @@ import { MODES } from './state.js';
 import type { RegistryState, SettingKind } from './state.js';
 import { checkSubject } from './subjects.js';
 
-/** Absent members stay as they are. An empty text removes the subject's own value. */
+/** Omitted members are left unchanged. An empty string removes the subject's own value. */
 export interface SettingsChange {
   readonly compatibility?: string | undefined;
   readonly mode?: string | undefined;
   /** Other fields of the configuration, by Confluent's names. Null removes one. */
   readonly options?: Fields | undefined;
-  /** Allows mode IMPORT although there are schemas. */
+  /** Allows IMPORT mode even if schemas exist. */
   readonly force?: boolean;
 }
 
@@ -33,7 +33,7 @@ const OPTIONS: ReadonlyMap<string, readonly [expected: string, isValid: (value: 
   ['overrideRuleSet', ['an object', isObject]],
 ]);
 
-/** Makes the whole change or none of it. `subject` undefined: the registry's defaults. */
+/** Applies the change atomically. If `subject` is undefined, it changes the registry's defaults. */
 export function configure(
   state: RegistryState,
   subject: string | undefined,

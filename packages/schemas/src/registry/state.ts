@@ -1,10 +1,10 @@
 /**
- * The contents of `_schemas` in memory. Pure: it is given each record in log order.
+ * The in-memory contents of `_schemas`. Pure: the caller applies each record in log order.
  *
  * Invariants:
- *   ST1  an id stands for one schema: a record that contradicts it is skipped, as in Confluent's registry
- *   ST2  ids are given in ascending order, also after the highest has been deleted permanently
- *   ST3  contexts of a migrated registry have ids of their own, which never displace those of the default context
+ *   ST1  an id identifies one schema: a conflicting record is skipped, as in Confluent's registry
+ *   ST2  ids are assigned in ascending order, even after the highest has been permanently deleted
+ *   ST3  contexts of a migrated registry have their own ids, which never displace those of the default context
  */
 import { createHash } from 'node:crypto';
 import type { CompatibilityLevel } from '../compatibility.js';
@@ -21,7 +21,7 @@ export type Mode = (typeof MODES)[number];
 
 export type SettingKind = 'config' | 'mode';
 
-/** A schema that may not be registered yet. */
+/** A schema that is not necessarily registered yet. */
 export interface SchemaContent {
   readonly type: SchemaType;
   readonly text: string;
@@ -50,7 +50,7 @@ export class RegistryState {
   #unidentified = new Set<StoredSchema>();
   #highestId = 0;
 
-  /** Of Table, so in the order of the log. */
+  /** Applies a record. Table calls this in log order. */
   apply(key: Buffer, value: Buffer | null): void {
     const record = readRecord(key, value);
     switch (record?.kind) {
@@ -130,17 +130,17 @@ export class RegistryState {
     if (same?.size === 0) byId.delete(stored.id);
   }
 
-  /** Ever given, as far as is known. */
+  /** The highest id known to have been assigned. */
   get highestId(): number {
     return this.#highestId;
   }
 
-  /** In the order of their names. */
+  /** The subjects, sorted by name. */
   get subjects(): readonly string[] {
     return [...this.#subjects.keys()].sort();
   }
 
-  /** From the oldest to the latest. */
+  /** A subject's versions, from oldest to latest. */
   versions(subject: string, withDeleted = false): readonly StoredSchema[] {
     return [...(this.#subjects.get(subject)?.values() ?? [])]
       .filter(({ deleted }) => withDeleted || !deleted)
@@ -164,7 +164,7 @@ export class RegistryState {
     return [...(this.#references.get(placeOf(stored)) ?? [])];
   }
 
-  /** What is set for the subject itself; undefined: for all without their own. */
+  /** The subject's own setting, or the global default if `subject` is undefined. */
   setting(kind: SettingKind, subject: string | undefined): Fields | undefined {
     return this.#settings[kind].get(subject ?? ALL);
   }
@@ -174,7 +174,7 @@ export class RegistryState {
     return this.#keys.get(`${kind} ${subject ?? ALL}`);
   }
 
-  /** The configuration in force. A subject with a configuration of its own inherits no metadata and no rules. */
+  /** The effective configuration. A subject with its own configuration inherits neither metadata nor rules. */
   config(subject: string | undefined): Fields {
     const [global = {}, own] = [this.setting('config', undefined), this.setting('config', subject)];
     if (own === undefined) return global;
@@ -196,7 +196,7 @@ export class RegistryState {
 
   // --- what schemas say ---
 
-  /** The id of a schema that says the same. */
+  /** The id of an equivalent schema, if there is one. */
   idOf(content: SchemaContent, parsed: ParsedSchema): number | undefined {
     for (const stored of this.#unidentified) {
       const identity = this.#identityOf(stored);
@@ -213,7 +213,7 @@ export class RegistryState {
     return ids.length === 0 ? undefined : Math.min(...ids);
   }
 
-  /** Whether the version says the same. */
+  /** Whether the stored version is equivalent to the given schema. */
   isSame(stored: StoredSchema, content: SchemaContent, parsed: ParsedSchema): boolean {
     return this.#identityOf(stored) === identityOf(content, parsed);
   }
@@ -232,7 +232,7 @@ export class RegistryState {
     }
   }
 
-  /** Throws INVALID_SCHEMA for what another registry has taken and this one cannot read. */
+  /** Throws INVALID_SCHEMA for a schema that another registry accepted but this one cannot parse. */
   parsed(stored: StoredSchema): ParsedSchema {
     const known = this.#parsed.get(stored);
     if (known !== undefined) return known;
@@ -241,7 +241,7 @@ export class RegistryState {
     return parsed;
   }
 
-  /** All that is referred to, also by what is referred to, those first that others need. Throws INVALID_SCHEMA. */
+  /** Resolves references transitively, dependencies first. Throws INVALID_SCHEMA. */
   resolve(references: readonly SchemaReference[]): readonly ReferredSchema[] {
     const seen = new Set<string>();
     const found: ReferredSchema[] = [];
@@ -276,7 +276,7 @@ function identityOf(content: SchemaContent, { canonical }: ParsedSchema): string
   return createHash('sha256').update(text).digest('base64');
 }
 
-/** The order of references does not count. */
+/** Returns an identity for a list of references that ignores their order. */
 export function referencesIdentity(references: readonly SchemaReference[]): string {
   return [...new Set(references.map(({ name, subject, version }) => JSON.stringify([name, subject, version])))]
     .sort()
