@@ -1,6 +1,6 @@
 /**
- * Barnabas as its users meet it: a real all-in-one process, and this process as producer or consumer.
- * The server's own I/O counters tell the write amplification.
+ * Benchmarks Barnabas as users run it: a real all-in-one process, with this process as the producer or consumer. Write
+ * amplification is computed from the server's I/O counters.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { SecuritySettings } from '@barnabas/rpc';

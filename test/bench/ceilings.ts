@@ -1,6 +1,6 @@
 /**
- * What the machine can do at best, measured in the same run as Barnabas: a file, LevelDB alone, and
- * grpc-js alone, each with 64 KiB at a time.
+ * The machine's upper bounds, measured in the same run as Barnabas: a plain file, LevelDB alone, and grpc-js alone,
+ * each with 64 KiB per operation.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,7 +1,7 @@
 /**
- * Appends on a condition at 1, 16 and 256 in flight, each of them to a key of its own, and the same records without a
- * condition: what the condition costs. Where there is a PostgreSQL, the same there: a row is inserted only if its key
- * is at the expected version.
+ * Measures the cost of conditional appends with 1, 16 and 256 in flight, each to its own key, against the same records
+ * without a condition. If PostgreSQL is available, also measures the equivalent there: a row is inserted only if its
+ * key is at the expected version.
  */
 import type { Producer } from '@barnabas/client';
 import { VersionedTable } from './versioned-table.js';

@@ -1,4 +1,4 @@
-/** The controllers: how fast they commit, how soon they fail over, what their snapshots cost. */
+/** Controller benchmarks: commit rate, failover time, and the cost of snapshots. */
 import {
   ControllerSubject,
   ELECTION_TIMEOUT_MS,

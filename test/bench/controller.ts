@@ -1,7 +1,6 @@
 /**
- * The controllers as brokers and administrators meet them: three real processes, and this process as
- * the caller. Each figure that depends on the disk stands beside what the disk itself does in the same
- * run.
+ * Benchmarks the controllers as brokers and administrators use them: three real processes, with this process as the
+ * caller. Each disk-bound figure is reported next to the raw disk's performance in the same run.
  */
 import { announcedFeatures } from '@barnabas/metadata';
 import { internal, v1 } from '@barnabas/protocol';

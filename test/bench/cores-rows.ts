@@ -1,6 +1,6 @@
 /**
- * What a second broker on the same machine is worth. The client costs next to nothing: it sends the same encoded request
- * again and again to the port for Kafka's clients of each partition's leader.
+ * Measures the gain from a second broker on the same machine. The client uses almost no CPU: it repeatedly sends the
+ * same encoded request to the Kafka listener of each partition's leader.
  */
 import fs from 'node:fs';
 import { connect } from 'node:net';

@@ -1,6 +1,6 @@
 /**
- * `npm run disks`: how fast directories, or file systems made for it, take what a partition log does: appends of 64 KiB,
- * each synced. Names what producers wait for with acks=all on such a disk.
+ * `npm run disks`: measures how fast directories, or newly created file systems, handle a partition log's workload:
+ * appends of 64 KiB, each synced. Reports what producers with acks=all wait for on such a disk.
  *
  *   --directory DIR   a directory on a disk to look at; may be repeated. Default: new file systems in files (needs root)
  *   --seconds N       for each (default 10)

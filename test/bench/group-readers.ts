@@ -1,7 +1,7 @@
 /**
- * How fast members of groups read: a controller, a broker and a gateway, each in a process of its own,
- * and this process as the members. The same records are read without a group, by TypeScript consumers in
- * groups straight from the broker, and through the gateway by Subscribe, as a client in any language would.
+ * Measures the read throughput of group members. A controller, a broker and a gateway run in separate processes, and
+ * this process runs the members. The same records are read in three ways: without a group, by TypeScript group
+ * consumers directly from the broker, and by Subscribe through the gateway, as a client in any language would.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, TopicPartition } from '@barnabas/client';

@@ -1,4 +1,4 @@
-/** Groups: how fast members read, how soon a rebalance is over, and what a coordinator's calls cost. */
+/** Consumer group benchmarks: read throughput, rebalance time, and the cost of coordinator calls. */
 import { rawGrpc } from './ceilings.js';
 import { groupReaders } from './group-readers.js';
 import { GroupSubject } from './groups.js';

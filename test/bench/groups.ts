@@ -1,7 +1,6 @@
 /**
- * What a group coordinator costs: a real all-in-one process, and this process as the members, which speak
- * to it by unary calls. How fast calls can be at all is measured in the same run, by a call that does
- * nothing.
+ * Measures the cost of a group coordinator in a real all-in-one process. This process runs the members, which use unary
+ * calls. A no-op call, measured in the same run, gives the upper bound.
  */
 import { createConnector } from '@barnabas/rpc';
 import type { Connector, ServiceClient } from '@barnabas/rpc';

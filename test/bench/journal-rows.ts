@@ -1,4 +1,4 @@
-/** What the journal of a log directory is worth: single records to many partitions at once, with it and without. */
+/** Measures the gain from a log directory's journal: single records to many partitions at once, with and without it. */
 import { performance } from 'node:perf_hooks';
 import { present } from '@barnabas/common';
 import { Subject } from './barnabas.js';

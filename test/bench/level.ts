@@ -1,4 +1,4 @@
-/** LevelDB opened as the partition log opens it, so that the ceiling is the same store. */
+/** Opens LevelDB the same way as the partition log, so that the upper bound is measured on the same store. */
 import { levelStoreFactory } from '@barnabas/store';
 import type { KeyValueStore } from '@barnabas/store';
 

@@ -1,7 +1,7 @@
 /**
- * A quorum whose leader is in this process, as in a node of all roles: callers in it pay for no message
- * of their own, so that what is measured is deciding, group commit, and replication to two others, which
- * are processes of their own behind real sockets.
+ * A quorum whose leader runs in this process, as in a node with all roles. Local callers have no messaging overhead, so
+ * the benchmark measures decision logic, group commit, and replication to two followers, which are separate processes
+ * connected by real sockets.
  */
 import { systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import { noMetrics, silentLogger } from '@barnabas/common';

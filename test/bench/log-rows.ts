@@ -1,4 +1,4 @@
-/** The log: what this machine can do at best, and what an all-in-one process does with it. */
+/** Log benchmarks: the machine's upper bounds, and the performance of an all-in-one process relative to them. */
 import { Subject } from './barnabas.js';
 import { fileAppend, levelAlone, rawGrpc } from './ceilings.js';
 import type { Throughput } from './ceilings.js';

@@ -1,14 +1,14 @@
 /**
- * `npm run bench`: in one run, what this machine can do at best and what Barnabas does on it. Prints
- * a table and writes JSON (`--json FILE`, default bench.json in the temporary directory).
+ * `npm run bench`: measures the machine's upper bounds and Barnabas in a single run. Prints a table and writes JSON
+ * (`--json FILE`, default bench.json in the temporary directory).
  *
- * `--only PART` measures one part; some are measured only so.
+ * `--only PART` measures one part. Some parts run only with this option.
  *
- * `--gib 10` moves so much for each figure instead of half a gibibyte. `--short` moves a tenth of the data:
- * for CI, where only that it runs is of interest. Figures are ratios within the run; a machine's absolute
- * numbers drift. `--check` ends with 1 where a goal is missed; never used in tests.
+ * `--gib 10` transfers that many GiB per figure instead of half a GiB. `--short` transfers a tenth of the data, for CI,
+ * which only verifies that the benchmark runs. Figures are ratios within a run, because a machine's absolute numbers
+ * drift. `--check` exits with status 1 if a goal is missed, and is never used in tests.
  *
- * What is measured, its rows and its goals are each part's own.
+ * Each part defines its own measurements, rows and goals.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,7 +1,6 @@
 /**
- * A child process of the benchmarks: makes an image of so many partitions, has a real Raft node write
- * it as a snapshot into LevelDB, starts that node again, and says how long each took and how much
- * memory the process had grown by.
+ * A child process of the benchmarks. Builds an image with the given number of partitions, has a real Raft node write it
+ * to LevelDB as a snapshot, and restarts that node. Reports the duration of each step and the process's memory growth.
  */
 import { SeededRandom, silentLogger } from '@barnabas/common';
 import { systemClock, systemTimers } from '@barnabas/common/node';

@@ -1,4 +1,4 @@
-/** Two clusters: how fast one copies the other, and what distance costs, within a cluster and between two. */
+/** Two-cluster benchmarks: mirroring throughput, and the cost of network latency within and between clusters. */
 import { MiB } from './measure.js';
 import { copies, mirrorDelay, zoneDelay } from './mirrors.js';
 import { atLeast } from './rows.js';

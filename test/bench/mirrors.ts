@@ -1,6 +1,6 @@
 /**
- * Clusters apart from each other. Copying goes over the loopback as it is; delays are made by the network of chaos runs,
- * which lies between the processes in every case, also without a delay: the differences count.
+ * Benchmarks of distant clusters. Mirroring runs over plain loopback. Latency is added by the chaos suite's proxy
+ * network, which is in the path even when it adds no delay, so the differences are the meaningful figures.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type * as hdr from 'hdr-histogram-js';

@@ -1,4 +1,4 @@
-/** The process at the other end of the raw gRPC ceiling. Says its port, ends with its parent. */
+/** The server process for the raw gRPC upper bound. Reports its port, and exits with its parent. */
 import { rawServer } from './raw-grpc.js';
 
 void rawServer(process.argv[2] === 'wide').then(({ port, stop }) => {

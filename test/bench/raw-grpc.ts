@@ -1,6 +1,5 @@
 /**
- * Plain grpc-js with nothing of Barnabas around it: one service with two bidirectional methods whose
- * messages are Buffers as they are.
+ * Plain grpc-js without any Barnabas code: one service with two bidirectional methods whose messages are raw Buffers.
  */
 import * as grpc from '@grpc/grpc-js';
 import type { Http2Server } from 'node:http2';

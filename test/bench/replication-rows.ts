@@ -1,4 +1,4 @@
-/** Replication: what three replicas cost, how fast one catches up, and what partitions cost that do nothing. */
+/** Replication benchmarks: the cost of three replicas, catch-up speed, and the cost of idle partitions. */
 import { rawGrpc } from './ceilings.js';
 import { MiB } from './measure.js';
 import { catchUp, idlePartitions, replicas } from './replication.js';

@@ -1,7 +1,6 @@
 /**
- * What replication costs and gives: three broker processes, three controllers, and this process as the
- * client. Everything shares the machine's cores and one disk, so RF 3 does three times the work of RF 1
- * on the same hardware.
+ * Benchmarks replication with three broker processes, three controllers, and this process as the client. All share the
+ * machine's cores and one disk, so RF 3 does three times the work of RF 1 on the same hardware.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type * as hdr from 'hdr-histogram-js';

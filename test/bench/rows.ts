@@ -1,4 +1,4 @@
-/** What a benchmark has found, row by row: each on the terminal as it comes; all of it, as a table and as JSON. */
+/** Collects benchmark results. Prints each row as it is added, and outputs all rows as a table and as JSON. */
 import fs from 'node:fs';
 import os from 'node:os';
 

@@ -1,4 +1,7 @@
-/** How long a scrape of a node's metrics takes that has a thousand partitions, with records, and a group behind in all. */
+/**
+ * Measures the time to scrape the metrics of a node with 1,000 non-empty partitions and a group that lags on all of
+ * them.
+ */
 import { Latencies } from '../faults/chaos/latencies.js';
 import { Subject } from './barnabas.js';
 import { atMost } from './rows.js';

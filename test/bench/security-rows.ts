@@ -1,4 +1,4 @@
-/** What security costs: TLS against plaintext, and access rules against none. */
+/** Measures the cost of security: TLS against plaintext, and ACLs against no ACLs. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';

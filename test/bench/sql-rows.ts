@@ -1,4 +1,7 @@
-/** SQL over a topic of small JSON records: a SELECT that groups them, against reading them, and a table that is kept. */
+/**
+ * SQL benchmarks on a topic of small JSON records: a grouping SELECT against a plain read, and a table maintained by a
+ * persistent query.
+ */
 import { present } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { Subject } from './barnabas.js';

@@ -1,5 +1,5 @@
 /**
- * A tenant in a process of its own: writes to a topic so many bytes a second, as far as it is let.
+ * A tenant in its own process. Writes the given number of bytes per second to a topic, unless it is throttled.
  *   tenant.js BOOTSTRAP CLIENT-ID TOPIC BYTES-A-SECOND RECORD-BYTES
  */
 import { BarnabasClient } from '@barnabas/client';

@@ -1,4 +1,7 @@
-/** What one tenant costs another: the latency of its records alone, beside one within its quota, and beside one that wants ten times as much. */
+/**
+ * Measures tenant isolation: a tenant's latency alone, next to a tenant within its quota, and next to one that attempts
+ * ten times as much.
+ */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';

@@ -1,8 +1,9 @@
 /**
- * What exactly-once costs: an idempotent producer against one without idempotence, and transactions of 100 records
- * against the same records without a transaction. There many producers do the same at once, and each waits until its 100
- * records are written before it sends the next: a producer has one transaction at a time. Its records are sent and
- * committed, as in the manual; or each is awaited before the commit, which then needs the coordinator.
+ * Measures the cost of exactly-once: an idempotent producer against a non-idempotent one, and transactions of 100
+ * records against the same records without a transaction. In the second comparison many producers run concurrently.
+ * Each waits for its 100 records to be written before sending more, because a producer has one transaction at a time.
+ * Records are either sent and committed, as in the manual, or each is awaited before the commit, which then requires
+ * the coordinator.
  */
 import type { Producer, ProducerRecord } from '@barnabas/client';
 import { toBarnabasError } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * What a service does in PostgreSQL for what a conditional append is here: a table of events, in which a row is inserted
- * only if its key is at the expected version. As Debian's package comes: each commit is synced.
+ * The PostgreSQL equivalent of a conditional append: an event table in which a row is inserted only if its key is at
+ * the expected version. Uses the defaults of Debian's package, so every commit is synced.
  */
 import { Pool } from 'pg';
 import { PostgresServer } from '../faults/connectors/postgres-server.js';

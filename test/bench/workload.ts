@@ -1,7 +1,7 @@
 /**
- * What benchmarks do to a running cluster: topics, producing, consuming, end-to-end latency. Data are
- * incompressible, and topics are new for each figure. Knows clients and process ids, not how the
- * processes came to be.
+ * Benchmark operations on a running cluster: creating topics, producing, consuming, and measuring end-to-end latency.
+ * The data is incompressible, and each figure uses new topics. Depends on clients and process ids, not on how the
+ * processes were started.
  */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Acks } from '@barnabas/client';

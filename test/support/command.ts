@@ -1,4 +1,4 @@
-/** The barnabas command in this process, as a person would type it. */
+/** Runs the barnabas command in this process, with arguments as a user would type them. */
 import { Readable, Writable } from 'node:stream';
 import { main } from '@barnabas/cli';
 

@@ -1,8 +1,8 @@
 /**
- * The clients of examples/clients, generated from proto/ and built here and now, as programs that can be
- * started. What is built is kept in .cache, which outlives an install, under a hash of what it was made from.
+ * Generates the clients in examples/clients from proto/ and builds them on demand into runnable programs. Builds are
+ * cached in .cache, which survives an install, under a hash of their inputs.
  *
- * Knows how each language is built; not what the programs do.
+ * This file covers how each language is built, not what the programs do.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

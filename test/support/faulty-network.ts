@@ -1,11 +1,9 @@
 /**
- * The network between the nodes of a cluster on this machine, which can be cut and slowed down for
- * each pair of nodes and each direction. Every node advertises an address of this network; what is
- * dialled there is passed on to where the node really listens.
+ * A proxy network between the nodes of a local cluster. It can be cut or slowed for each pair of nodes and each
+ * direction. Every node advertises a proxy address, and connections to it are forwarded to the node's real listener.
  *
- * Who dials is found out by `whoDials`; bytes from node A to node B pass along the link (A, B),
- * whichever of the two has opened the connection. A connection that is opened across a cut link hangs
- * until it is mended, as its SYN would.
+ * `whoDials` identifies the connecting node. Bytes from node A to node B use the link (A, B), regardless of which node
+ * opened the connection. A connection attempt across a cut link hangs until the link is restored, as its SYN would.
  */
 import { createServer, connect } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';

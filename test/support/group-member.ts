@@ -1,6 +1,6 @@
 /**
- * One member of a group in a process of its own: a `group` program of examples/clients, or another that
- * prints the same lines. Tells what each line says, in order.
+ * A group member in its own process: a `group` program from examples/clients, or another program that prints the same
+ * lines. Parses and reports each line in order.
  *
  *   joined MEMBER-ID ADDRESS | assigned P@OFFSET ... | revoked P ... | lost P ... | P OFFSET VALUE
  */

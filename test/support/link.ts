@@ -1,8 +1,8 @@
 /**
- * One direction of the network between two nodes, and the bytes of one connection that pass along it.
+ * One direction of the network between two nodes, and the bytes that a connection sends over it.
  *
- * A cut link loses nothing for good: TCP would send it again when the link is mended, so what comes
- * meanwhile is held, and the end of a connection is held like any other byte.
+ * A cut link loses no data, because TCP would retransmit it once the link is restored. Data is buffered in the
+ * meantime, and so is the closing of a connection.
  */
 import type { Socket } from 'node:net';
 import type { Clock, Timer, Timers } from '@barnabas/common';

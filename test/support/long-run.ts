@@ -1,4 +1,4 @@
-/** What the programs of the long runs share: how they read options, where they keep data, and how they end. */
+/** Helpers shared by the long-running suites: option parsing, data directories, and exit handling. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** What tests of mirrored clusters do again and again. */
+/** Common helpers for tests of mirrored clusters. */
 import type { BarnabasClient, MirrorProgress } from '@barnabas/client';
 
 export async function link(

@@ -1,8 +1,8 @@
 /**
- * One real `barnabas` process of a test: start it, wait until it serves, and treat it badly. It ends
- * with the process that started it, however that ends: its standard input is our pipe.
+ * A real `barnabas` process that a test can start, wait for until it is ready, and subject to faults. Its standard
+ * input is a pipe from the parent, so it exits whenever the parent does, for any reason.
  *
- * Knows nothing of roles and clusters.
+ * Independent of roles and clusters.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** A process and those that it has started, by Linux' /proc; where there is none, the process alone. */
+/** Lists a process and its descendants, using Linux's /proc. Without /proc, lists only the process itself. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 export function processTree(pid: number): readonly number[] {

@@ -1,4 +1,4 @@
-/** Bytes that rot on a disk. */
+/** Corrupts bytes on disk to simulate bit rot. */
 import { readBatchHeader, setProducerState } from '@barnabas/protocol';
 import { logStoreFactory } from '@barnabas/store';
 

@@ -1,4 +1,4 @@
-/** A real `barnabas start` process of all roles, for crash tests, benchmarks and clients in other languages. */
+/** A real `barnabas start` process with all roles, for crash tests, benchmarks and clients in other languages. */
 import { NodeProcess } from './node-process.js';
 import type { ReadyLine } from './node-process.js';
 

@@ -1,4 +1,4 @@
-/** Configuration of nodes for runs that are to see many elections, rebalances and time-outs. */
+/** Node configuration for runs that need frequent elections, rebalances and timeouts. */
 export const SHORT_TIMES = {
   'broker.session.timeout.ms': 2_000,
   'broker.heartbeat.interval.ms': 400,

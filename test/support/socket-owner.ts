@@ -1,6 +1,6 @@
 /**
- * Which process of this machine holds the other end of a TCP connection over the loopback, by Linux'
- * /proc: the connection's line in net/tcp names a socket, and the process that has it open owns it.
+ * Finds the local process at the other end of a loopback TCP connection, using Linux's /proc. The connection's line in
+ * net/tcp identifies a socket, and the owner is the process that has that socket open.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import type { Socket } from 'node:net';

@@ -1,6 +1,6 @@
 /**
- * A gRPC client made of nothing but HTTP/2 frames, for what a proper client cannot say: bytes that
- * are no message, lengths that are a lie, calls broken off in the middle. One connection each.
+ * A gRPC client built from raw HTTP/2 frames, for sending what a conforming client cannot: malformed messages,
+ * incorrect lengths, and calls aborted midway. Each uses its own connection.
  */
 import http2 from 'node:http2';
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';

@@ -1,4 +1,7 @@
-/** What is compared: produce, consume, latency, start. Each case starts its own servers and measures its variants in turns. */
+/**
+ * The compared cases: produce, consume, latency and startup. Each starts its own servers and measures its variants in
+ * alternating rounds.
+ */
 import fs from 'node:fs';
 import path from 'node:path';
 import { cpuSeconds, MiB, residentBytes } from '../measure.js';

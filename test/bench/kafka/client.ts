@@ -1,4 +1,4 @@
-/** A measured client in a process of its own: `client.js PLAN`, with the plan as JSON. Prints one line of JSON. */
+/** Runs a measured client in its own process: `client.js PLAN`, with the plan as JSON. Prints one line of JSON. */
 import fs from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { DRIVERS } from './drivers.js';

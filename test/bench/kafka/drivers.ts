@@ -1,4 +1,4 @@
-/** The clients for Node behind one shape, so that the measuring code is the same for all of them. */
+/** A common interface for the Node clients, so that all of them are measured by the same code. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, Producer } from '@barnabas/client';
 import { kafkajs, platformatic } from './peers.js';

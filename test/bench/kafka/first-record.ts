@@ -1,4 +1,4 @@
-/** When a server that is starting acknowledges its first record. */
+/** Measures when a starting server acknowledges its first record. */
 import { BarnabasClient } from '@barnabas/client';
 import { connect } from 'node:net';
 import { performance } from 'node:perf_hooks';

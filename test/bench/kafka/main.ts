@@ -1,10 +1,10 @@
 /**
- * Measures Barnabas beside Apache Kafka on this machine, in turns, and prints a table with their ratios.
+ * Benchmarks Barnabas against Apache Kafka on this machine in alternating rounds, and prints a table of the ratios.
  *
  *   npm run bench:kafka -- [--quick] [--only keyed,keyed-rf3,produce-100,produce-1k,produce-rf3,consume,latency,start] [--rounds 3]
  *
- * Needs Java 17, Maven and Go; takes some 50 quiet minutes. `--quick` only shows that it runs. `--out FILE` keeps the
- * table. Exit: 0 all measured, 1 some failed.
+ * Requires Java 17, Maven and Go, and takes about 50 minutes on an idle machine. `--quick` only verifies that it runs.
+ * `--out FILE` saves the table. Exits with status 0 if all measurements succeeded, or 1 if some failed.
  */
 import fs from 'node:fs';
 import os from 'node:os';

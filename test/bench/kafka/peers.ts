@@ -1,6 +1,6 @@
 /**
- * What the comparison needs beyond the product: Kafka's jars from Maven, its clients for Node from npm, a small reader
- * in Go. Installed once, under .cache/.
+ * The comparison's external dependencies: Kafka's jars from Maven, its Node clients from npm, and a small reader in Go.
+ * They are installed once, under .cache/.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';

@@ -1,4 +1,4 @@
-/** Processes of the comparison: servers that go on until they are stopped, clients that are waited for. */
+/** The comparison's child processes: servers that run until stopped, and clients that run to completion. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';

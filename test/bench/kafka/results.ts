@@ -1,4 +1,4 @@
-/** What the comparison has measured, and the report in Markdown. */
+/** The comparison's results and its Markdown report. */
 import fs from 'node:fs';
 import os from 'node:os';
 import { median } from '../measure.js';

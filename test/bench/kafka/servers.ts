@@ -1,4 +1,4 @@
-/** Apache Kafka and Barnabas as servers of the comparison, behind one shape. All on 127.0.0.1. */
+/** A common interface for the Apache Kafka and Barnabas servers in the comparison. All listen on 127.0.0.1. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import fs from 'node:fs';

@@ -1,4 +1,6 @@
-/** Barnabas with a queue, as a subject: one process with all roles. Messages have no key, as RabbitMQ's have none. */
+/**
+ * The Barnabas subject of the queue benchmark: one process with all roles. Messages have no key, to match RabbitMQ's.
+ */
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { Server } from '../../support/server.js';

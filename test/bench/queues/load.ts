@@ -1,8 +1,8 @@
 /**
- * The load on a queue, and what it measures.
+ * The queue workload and its measurements.
  *
- *   rate      messages a second that consumers finish, while so many are in flight that no consumer waits for more
- *   latency   from the call of `send` to the consumer's handler, at a steady rate that leaves the server time
+ *   rate      messages that consumers finish per second, with enough in flight that no consumer is idle
+ *   latency   from the call to `send` until the consumer's handler runs, at a steady rate below saturation
  */
 import { performance } from 'node:perf_hooks';
 import { noise } from '../measure.js';

@@ -1,10 +1,12 @@
 /**
- * `npm run bench:queues`: queues beside RabbitMQ's quorum queues on this machine, in turns: messages a second and the
- * time from sender to consumer. Both keep a message on the disk before they confirm it, and each acknowledgement too.
+ * `npm run bench:queues`: compares queues with RabbitMQ's quorum queues on this machine in alternating rounds,
+ * measuring messages per second and end-to-end latency. Both persist each message before confirming it, and also
+ * persist each acknowledgement.
  *
  *   npm run bench:queues -- [--consumers 1,10,100] [--bytes 100] [--seconds 10] [--rounds 3] [--rate 500]
  *
- * Needs Debian's rabbitmq-server, and some seven quiet minutes. Exit: 0 all measured, 1 not.
+ * Requires Debian's rabbitmq-server, and takes about seven minutes on an idle machine. Exits with status 0 if all
+ * measurements succeeded, or 1 otherwise.
  */
 import fs from 'node:fs';
 import os from 'node:os';

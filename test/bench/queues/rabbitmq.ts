@@ -1,6 +1,6 @@
 /**
- * RabbitMQ with a quorum queue, as a subject: a server of its own on 127.0.0.1, with its directory, its ports and its
- * Erlang port mapper, all of which end with it.
+ * The RabbitMQ subject of the queue benchmark: a dedicated server on 127.0.0.1 with a quorum queue. Its directory,
+ * ports and Erlang port mapper are cleaned up when it stops.
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';

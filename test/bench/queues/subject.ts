@@ -1,4 +1,4 @@
-/** What is measured: a server with a queue that keeps what it has confirmed, whatever dies. */
+/** The system under test: a server with a queue whose confirmed messages survive any crash. */
 
 /** Messages that a consumer may have and has not acknowledged. */
 export const PREFETCH = 100;

@@ -1,4 +1,4 @@
-/** Apache Kafka on this machine, from Maven: one broker, and the benchmark's Java program. Needs Java 17 and Maven. */
+/** Runs Apache Kafka locally, from Maven: one broker and the benchmark's Java program. Requires Java 17 and Maven. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';

@@ -1,7 +1,7 @@
 /**
- * `npm run bench:streams`: a stateless map, a count by key and a windowed join, here and with Apache Kafka's own library on
- * Apache Kafka, in turns. Each side has one broker, four partitions and one thread; each broker keeps its defaults, so that
- * ours writes to the disk before it acknowledges.
+ * `npm run bench:streams`: runs a stateless map, a count by key and a windowed join, alternating between Barnabas and
+ * Kafka Streams on Apache Kafka. Each side has one broker, four partitions and one thread. Both brokers use their
+ * defaults, so Barnabas writes to disk before it acknowledges.
  *
  *   npm run bench:streams -- --records 1000000 --rounds 3 [--only barnabas]
  *   npm run bench:streams -- --restore 10000000     how fast a lost state of so many keys comes back, and in what memory

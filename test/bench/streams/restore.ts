@@ -1,4 +1,4 @@
-/** A table of many keys is built, its disk is lost, and the time until it is back is measured, with the memory that it takes. */
+/** Builds a table with many keys, deletes its local state, and measures the time and memory needed to restore it. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

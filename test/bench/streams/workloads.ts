@@ -1,6 +1,6 @@
 /**
- * What both sides of the benchmark run: java/Bench.java does the same. Each record of `left` gives one record of output,
- * whatever the topology; the rate is that from the first output that is seen to the last.
+ * The workloads that both sides of the benchmark run (java/Bench.java is the Java equivalent). In every topology, each
+ * record of `left` produces one output record. The rate is measured from the first observed output to the last.
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
