@@ -1,4 +1,4 @@
-/** Clients that write to one partition, or do not read. */
+/** Alert drills for clients that write to a single partition or stop reading. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';

@@ -1,4 +1,4 @@
-/** Lost controllers, brokers and replicas. */
+/** Alert drills for lost controllers, brokers and replicas. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Drill } from './drill.js';
 import type { NodeName, Stage } from './stage.js';

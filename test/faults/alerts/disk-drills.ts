@@ -1,4 +1,4 @@
-/** Disks that are full, or slow. */
+/** Alert drills for full or slow disks. */
 import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,6 +1,6 @@
 /**
- * One drill: a fault, the alerts that it makes fire, and what the page for them says to do. Commands are taken from
- * the page, so that a command that the page does not have, or that fails, ends the drill.
+ * A drill consists of a fault, the alerts that it triggers, and the runbook's remedy. Commands are taken from the
+ * runbook, so the drill fails if a command is missing from it or does not work.
  */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';

@@ -1,4 +1,4 @@
-/** What the cluster has at its edges: logins, connections, the remote store and connectors. */
+/** Alert drills for authentication, connections, tiered storage and connectors. */
 import fs from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';

@@ -1,9 +1,9 @@
 /**
- * `npm run suite -- alerts`: breaks a cluster of real processes in the way of each alert, sees a real Prometheus fire it, does
- * what docs/runbooks.md says, and sees the alert end. Ends with 1 if one does not fire, does not end, or a command of
- * the page fails.
+ * `npm run suite -- alerts`: for each alert, injects the matching fault into a cluster of real processes, waits for a
+ * real Prometheus to fire the alert, follows docs/runbooks.md, and waits for the alert to resolve. Exits with status 1
+ * if an alert does not fire or resolve, or if a runbook command fails.
  *
- * Needs `prometheus` (or $PROMETHEUS); drills that need more say so, and are left out.
+ * Requires `prometheus` (or $PROMETHEUS). Drills with other unmet requirements report them and are skipped.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';

@@ -1,4 +1,4 @@
-/** Processes that have too much to do, too few files, too many ends, or an old certificate: all of gateway 2. */
+/** Alert drills on gateway 2: overload, too few file descriptors, repeated restarts, and an old certificate. */
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { connect } from 'node:net';

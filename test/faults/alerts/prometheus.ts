@@ -1,6 +1,6 @@
 /**
- * A real Prometheus with the chart's alert rules. Their times are shortened: what is a minute in the rules is
- * `minuteMs` here.
+ * A real Prometheus with the chart's alert rules. Durations are scaled down so that a minute in the rules lasts
+ * `minuteMs`.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

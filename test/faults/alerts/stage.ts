@@ -1,6 +1,6 @@
 /**
- * The cluster on which alerts are tried: three controllers, three brokers and a gateway, each a process of its own that
- * can be killed and started again, and the command line of an operator. Broker 3 has a small disk.
+ * The cluster for alert drills, and an operator's command line. Three controllers, three brokers and a gateway run as
+ * separate processes that can be killed and restarted. Broker 3 has a small disk.
  */
 import path from 'node:path';
 import { Readable } from 'node:stream';

@@ -1,8 +1,8 @@
 /**
- * Lives through a plan of faults: each begins when its time has come, those that are to come alone wait until
- * the load has got over the one before, and each is undone after its duration. Says so, and counts.
+ * Executes a fault plan. Each fault starts at its scheduled time and is reverted after its duration. Faults that must
+ * occur alone wait until the workload has recovered from the previous one. Logs and counts the faults.
  *
- * Does not know what a fault does, nor what the load is.
+ * Independent of the specific faults and workload.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PlannedFault } from './plan.js';

@@ -1,19 +1,19 @@
 /**
- * Judges the history of a chaos run, in the manner and with the names of Jepsen's Kafka tests. Pure.
+ * Checks the history of a chaos run, using the approach and anomaly names of Jepsen's Kafka tests. Pure.
  *
- *   lost-write              acknowledged, or given to a reader, and not in the log in the end
- *   unseen                  acknowledged and in the log, and given to none of the readers that ran along
+ *   lost-write              acknowledged or delivered to a reader, but missing from the final log
+ *   unseen                  acknowledged and in the log, but delivered to none of the concurrent readers
  *   duplicate               at more than one offset
  *   inconsistent-offsets    two values at one offset, or acknowledged at one offset and found at another
- *   unsent                  read, and never sent, or sent to another partition
+ *   unsent                  read, but never sent or sent to another partition
  *   G1a                     read, although the send is known to have failed
- *   nonmonotonic-send       a process' records in the log in an order other than sent; within one send: int-...
- *   int-send-skip           the records of one send do not lie together
- *   nonmonotonic-poll       a reader is taken back; within one poll: int-...
- *   poll-skip               a reader is taken over a record that is there; within one poll: int-...
+ *   nonmonotonic-send       a process's records are not in the log in the order sent; within one send: int-...
+ *   int-send-skip           the records of one send are not contiguous
+ *   nonmonotonic-poll       a reader moves backwards; within one poll: int-...
+ *   poll-skip               a reader skips an existing record; within one poll: int-...
  *
- * What the API declares (a producer without idempotence may write twice; records of one send may be
- * spread over batches) is counted apart.
+ * Behaviour that the API documents is counted separately: a non-idempotent producer may write duplicates, and the
+ * records of one send may span several batches.
  */
 import { FINAL } from './history.js';
 import type { History, Poll, Send } from './history.js';

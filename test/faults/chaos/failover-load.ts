@@ -1,4 +1,7 @@
-/** A steady load on every partition in turn, of a client that follows leaders by its watch; and what it measures. */
+/**
+ * A steady round-robin load on all partitions, and its measurements. The client tracks leaders through its metadata
+ * watch.
+ */
 import { BarnabasClient } from '@barnabas/client';
 import type { Producer } from '@barnabas/client';
 import { toBarnabasError } from '@barnabas/protocol';

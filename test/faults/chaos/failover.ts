@@ -1,11 +1,11 @@
 /**
- * `npm run failover -- --mode kill|shutdown --runs N --partitions P`: how long writes pause when the
- * broker that leads all partitions is killed, or stops in good order, under load.
+ * `npm run failover -- --mode kill|shutdown --runs N --partitions P`: measures how long writes pause when the broker
+ * that leads all partitions is killed or shut down gracefully under load.
  *
- * kill: from the SIGKILL to the first acknowledgement of a record sent after it, of the first
- * partition and of the last, split at the moment in which the controller fences the broker (its own
- * log says when). shutdown: the latencies of all records from the SIGTERM until the process has ended,
- * and the errors that clients were given.
+ * kill: the time from SIGKILL to the first acknowledgement of a record sent after it, for the first and the last
+ * partition. The time is split at the moment the controller fences the broker, according to the controller's log.
+ *
+ * shutdown: the latency of every record from SIGTERM until the process exits, and the errors that clients received.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';

@@ -1,7 +1,6 @@
 /**
- * Brings a planned fault on a cluster and takes it back. Each fault undoes what it did and nothing
- * else, so that faults may lie over each other. What it is made of (to kill, stop, pause, cut off, slow
- * down) serves runs with other plans too.
+ * Applies a planned fault to a cluster and reverts it. Each fault reverts only its own changes, so faults may overlap.
+ * The primitives (kill, stop, pause, isolate, slow down) are also used by runs with other plans.
  */
 import type { ProcessCluster, ClusterNode, Role } from '../../support/process-cluster.js';
 import { CLIENTS } from '../../support/process-cluster.js';

@@ -1,10 +1,10 @@
 /**
- * How a broker's disk is filled, and made room on. Two ways:
+ * Fills a broker's disk and frees the space again, in one of two ways:
  *
- *   small file systems   each broker's data directory is a file system of its own, in a file (ext4, loop
- *                        mount): a ballast takes what is left of it. Needs Linux, root and mkfs.ext4
- *   file size limits     a limit on the size of files of one running process, for users without root rights:
- *                        appends fail just so, with another error of the file system. Needs prlimit
+ *   small file systems   each broker's data directory is a separate file system in a file (ext4, loop mount), and a
+ *                        ballast file takes up the free space. Requires Linux, root and mkfs.ext4
+ *   file size limits     a file size limit on a running process, for users without root privileges. Appends fail in
+ *                        the same way, but with a different file system error. Requires prlimit
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';

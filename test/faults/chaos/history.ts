@@ -1,4 +1,4 @@
-/** What happened in a chaos run, as the checker sees it. Values are numbers, each sent once in a run. */
+/** The history of a chaos run, as input to the checker. Values are numbers, each sent once per run. */
 
 /** A send as it was begun; its outcome is filled in. `info`: whether the records are in the log is unknown. */
 export interface Send {

@@ -1,6 +1,6 @@
 /**
- * Clients of Apache Kafka in a chaos run: kafkajs, through gateways. A producer with idempotence, and a group of consumers
- * that must be given every record.
+ * Kafka clients in a chaos run, using kafkajs through gateways: an idempotent producer, and a consumer group that must
+ * receive every record.
  */
 import { BarnabasError, ERRORS } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';

@@ -1,4 +1,4 @@
-/** Numbers of milliseconds, and what is told of them. */
+/** Latency samples in milliseconds, and their summary statistics. */
 export class Latencies {
   readonly #values: number[] = [];
 

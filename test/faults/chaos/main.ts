@@ -1,8 +1,8 @@
 /**
- * `npm run suite -- chaos --minutes N --seed S`: a cluster of processes, writers and readers, and a seeded
- * plan of faults; then everything is healed, every partition is read from its beginning, and the
- * history is judged. docs/testing-chaos.md says how to read what it prints. Ends with 1 at the first
- * anomaly that the API does not declare, keeping data and logs.
+ * `npm run suite -- chaos --minutes N --seed S`: runs a multi-process cluster with writers, readers and a seeded fault
+ * plan. Then heals all faults, reads every partition from the beginning, and checks the history. docs/testing-chaos.md
+ * explains the output. Exits with status 1 at the first anomaly that the API does not document, and keeps the data and
+ * logs.
  */
 import { parseArgs } from 'node:util';
 import { chosen, endWith, helpOf, runOptions, settingsOf } from '../../support/long-run.js';

@@ -1,4 +1,7 @@
-/** A steady rate, in small bursts, until it is stopped. A load that falls behind does not catch up in one burst. */
+/**
+ * Paces a load at a steady rate, in small bursts, until stopped. A load that falls behind does not catch up in one
+ * burst.
+ */
 const TICK_MS = 20;
 /** Of what fell due while the process was busy, this much at most is made up for. */
 const MAX_BURST_MS = 200;

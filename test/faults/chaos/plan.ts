@@ -1,8 +1,8 @@
 /**
- * Which fault comes when in a chaos run, for how long and to whom. Pure: a seed gives one plan.
+ * The fault schedule of a chaos run: each fault's kind, time, duration and target. Pure: the seed determines the plan.
  *
- * A victim that depends on the run, such as the leader of a partition, is chosen when the fault
- * begins, from the numbers drawn here.
+ * A target that depends on the run, such as a partition's leader, is chosen when the fault starts, using the random
+ * numbers drawn here.
  */
 import type { Random } from '@barnabas/common';
 

@@ -1,6 +1,6 @@
 /**
- * The writers of a chaos run. Each goes on sending through every fault, at a steady rate, until it is
- * told to stop, and then waits for what it has sent.
+ * The writers of a chaos run. Each sends at a steady rate through every fault until it is stopped, and then waits for
+ * its outstanding sends.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Route } from '@barnabas/client';

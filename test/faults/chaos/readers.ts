@@ -1,6 +1,6 @@
 /**
- * The readers of a chaos run: some that run along, and the one that reads everything in the end.
- * A reader ends when it has been given everything up to the ends it is told when it drains.
+ * The readers of a chaos run: several that run concurrently with the writers, and one that reads everything at the end.
+ * A draining reader finishes once it reaches the end offsets that it is given.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, ConsumerBatch } from '@barnabas/client';

@@ -1,4 +1,4 @@
-/** Writes down what the workload does: the history for the checker, and figures for people. */
+/** Records the workload's operations, as a history for the checker and as statistics for the report. */
 import { toBarnabasError } from '@barnabas/protocol';
 import type { Ask, Assign, Begin, Operation, Poll, Send } from './history.js';
 

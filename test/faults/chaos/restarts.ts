@@ -1,7 +1,7 @@
 /**
- * `npm run restarts`: restarts every node of a cluster in the order of docs/operations.md, while clients write through
- * the gateways. Ends with 1 if a request failed, an acknowledged record is lost, or a partition took no write for longer
- * than --pause-ms.
+ * `npm run restarts`: performs a rolling restart of all nodes, in the order given in docs/operations.md, while clients
+ * write through the gateways. Exits with status 1 if a request failed, an acknowledged record was lost, or a partition
+ * accepted no writes for longer than --pause-ms.
  *
  *   --rate N          records a second (default 2000)
  *   --catch-up-mb N   first a broker loses its disk and copies so much from the others

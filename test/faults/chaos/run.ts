@@ -1,8 +1,8 @@
 /**
- * One chaos run, from the start of the cluster to the verdict.
+ * One chaos run, from cluster startup to the result.
  *
- *   start -> write and read -> faults, one after another or over each other -> heal -> every
- *   partition is written again -> writers stop -> readers come to the end -> read everything -> judge
+ *   start -> write and read -> sequential or overlapping faults -> heal -> every partition accepts
+ *   writes again -> writers stop -> readers reach the end -> read everything -> check
  */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';

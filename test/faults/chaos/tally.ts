@@ -1,4 +1,4 @@
-/** How often each of some names occurs, and how that is told to people. */
+/** Counts occurrences by name, and formats the counts for display. */
 
 /** `3 lost, 1 unsent`, or `none`. */
 export function tally(names: Iterable<string>): string {

@@ -1,4 +1,4 @@
-/** Topics of a run, known to the client when this resolves. */
+/** Creates the topics of a run. Resolves once the client knows them. */
 import type { BarnabasClient, NewTopic } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 

@@ -1,12 +1,12 @@
 /**
- * Judges the transactions of a history, with the names of Jepsen's Kafka tests and the meanings that the
- * simulator gives them. Pure. checker.ts judges each record and each reader of the same history: lost writes,
- * duplicates, and records of aborted transactions that were read (G1a).
+ * Checks the transactions in a history, using the anomaly names of Jepsen's Kafka tests as the simulator defines them.
+ * Pure. checker.ts checks the individual records and readers of the same history for lost writes, duplicates, and reads
+ * of aborted records (G1a).
  *
- *   precommitted-read       given to a reader before the client asked for the commit
- *   torn                    a part of a transaction is in the log, and the rest is not
- *   G0                      two transactions of one transactional id stand in another order than they were made in
- *   G1c                     a transaction began after a reader was given another, and stands before it in a partition
+ *   precommitted-read       delivered to a reader before the client requested the commit
+ *   torn                    only part of a transaction is in the log
+ *   G0                      two transactions of one transactional id appear in a different order than they were executed
+ *   G1c                     a transaction began after a reader received another, but precedes it in a partition
  */
 import { FINAL } from './history.js';
 import type { History, Poll, Send } from './history.js';

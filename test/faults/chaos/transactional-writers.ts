@@ -1,6 +1,6 @@
 /**
- * Writers of transactions in a chaos run. Some transactions fail by their work and are aborted; now and then a
- * producer is replaced while it has one open, as a service that is started again while its old process lives on.
+ * The transactional writers of a chaos run. Some transactions are aborted because their work fails. Occasionally a
+ * producer is replaced during an open transaction, like a service that is restarted while its old process still runs.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Producer } from '@barnabas/client';

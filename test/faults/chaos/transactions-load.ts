@@ -1,6 +1,6 @@
 /**
- * The part of a chaos run that writes in transactions: a topic of its own, its writers, readers of committed records,
- * and the verdict on what they saw. It lives through the same faults as the rest.
+ * The transactional workload of a chaos run: a separate topic, its writers, readers of committed records, and the check
+ * of their history. It is subject to the same faults as the rest of the run.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Random } from '@barnabas/common';

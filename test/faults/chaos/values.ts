@@ -1,4 +1,4 @@
-/** A value of the history as the bytes of a record: its number, and padding so that batches differ in size. */
+/** Encodes a history value as record bytes: its number, plus padding so that batches vary in size. */
 export function encodeValue(value: number): string {
   return `${value} ${'x'.repeat((value * 37) % 300)}`;
 }

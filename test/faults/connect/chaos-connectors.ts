@@ -1,6 +1,6 @@
 /**
- * Connectors for main.ts, loaded by workers: CountSource writes 1, 2, 3 … for each of its parts; FileSink appends what it gets to a
- * file of its own life, and is safe with what it has fsynced.
+ * Connectors that the workers of main.ts load. CountSource writes 1, 2, 3 … for each of its parts. FileSink appends its
+ * records to a separate file per incarnation, and treats them as durable once they are fsynced.
  */
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import path from 'node:path';

@@ -1,12 +1,12 @@
 /**
- * `npm run suite -- connect`: workers of Connect are killed, stopped and frozen for longer than their session, while a source writes
- * numbers and a sink copies them to files. Then everything is compared:
- *   source   each part's numbers are in the topic once, in order, without a gap (exactly once)
- *   sink     every record of the topic is in a file (at least once), with its value
+ * `npm run suite -- connect`: Connect workers are killed, stopped, and frozen for longer than their session timeout,
+ * while a source writes numbers and a sink copies them to files. The results are then verified:
+ *   source   each part's numbers are in the topic once, in order, without gaps (exactly-once)
+ *   sink     every record of the topic is in a file (at-least-once), with its value
  *
  *   npm run suite -- connect --seconds 60 --workers 3 --parts 6 --seed 1
  *
- * Exit: 0 all is there, 1 something is missing or doubled.
+ * Exits with status 0 if all records are present, or 1 if any is missing or duplicated.
  */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';

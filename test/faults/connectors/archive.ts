@@ -1,4 +1,4 @@
-/** The JSON lines that a FileSink has written, and how they are compared with what they should be. */
+/** Reads the JSON lines that a FileSink has written, and compares them with the expected lines. */
 import fs from 'node:fs';
 import path from 'node:path';
 

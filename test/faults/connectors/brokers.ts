@@ -1,4 +1,4 @@
-/** Message brokers of our own, on loopback, with their data in temporary folders. From Debian's packages. */
+/** Dedicated message brokers on loopback, from Debian's packages, with their data in temporary directories. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';

@@ -1,4 +1,4 @@
-/** What breaks while data moves: workers, tasks, targets, and the node itself. Each fault ends before the next begins. */
+/** Faults injected into workers, tasks, targets and the node itself while data flows. Faults do not overlap. */
 import type { Random } from '@barnabas/common';
 import type { Server } from '../../support/server.js';
 import { freeze } from './processes.js';

@@ -1,4 +1,7 @@
-/** Log files to a table of Apache Iceberg: its own REST catalog from Maven Central, read by pyiceberg from PyPI. */
+/**
+ * Copies log files to an Apache Iceberg table. Uses Iceberg's REST catalog from Maven Central, and reads the table with
+ * pyiceberg from PyPI.
+ */
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

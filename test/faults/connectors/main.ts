@@ -1,14 +1,17 @@
 /**
- * Moves data through the connectors in the box while their workers, tasks and targets are killed, and compares both ends:
+ * Moves data through the bundled connectors while their workers, tasks and targets are killed, and compares both ends:
  *
  *   npm run suite -- connectors --minutes 10 --seed 1 [--only files,tables,mysql,bucket,lake,devices,jobs,entries,web] [--faults kill,restart,crash,freeze,sleep,stall] [--settle 90] [--keep]
  *
- * The other ends are real: files, PostgreSQL, MariaDB, Redis, Mosquitto and RabbitMQ from Debian's packages, an S3-compatible store from PyPI,
- * Iceberg's catalog from Maven Central, HTTP servers.
- * Sinks also get a record that their target does not take: see misfits.ts.
- * Data must move again within so many seconds of a fault, and after the last write the ends differ for good when nothing
- * has changed for as long (--settle). On a machine with more work than processors both are longer.
- * Exit: 0 both ends are equal, 1 they differ or data stood still; then the folder with logs is kept, as with --keep.
+ * The external systems are real: files; PostgreSQL, MariaDB, Redis, Mosquitto and RabbitMQ from Debian's packages; an
+ * S3-compatible store from PyPI; Iceberg's catalog from Maven Central; and HTTP servers. Each sink also receives a
+ * record that its target rejects (see misfits.ts).
+ *
+ * Data must flow again within --settle seconds of a fault. After the last write, a difference between the ends is final
+ * once nothing has changed for the same period. Both periods are longer on an overloaded machine.
+ *
+ * Exits with status 0 if both ends are equal, or 1 if they differ or the data stalled. On failure the log directory is
+ * kept, as with --keep.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * Messages of a broker through a topic: to files, and back to the broker, where some may come again. The broker's own
- * clients write and read.
+ * Copies a message broker's messages through a topic to files, and back to the broker, where duplicates are allowed.
+ * The broker's own clients write and read the messages.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

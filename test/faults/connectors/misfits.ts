@@ -1,6 +1,6 @@
 /**
- * One record for each sink that its target does not take: it must be in the dead-letter topic in the end, and the others in
- * the target, whatever breaks meanwhile.
+ * One record per sink that the sink's target rejects. Regardless of faults, it must end up in the dead letter topic,
+ * and all other records in the target.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Scenario } from './scenarios.js';

@@ -1,6 +1,7 @@
 /**
- * Tables of MariaDB that change in every way, columns included, through topics into copies of them. Those would hide a
- * change that comes twice, so the rows of another table go to files. A copy refuses some rows, and must get the others.
+ * Replicates MariaDB tables through topics into copies, under every kind of change, including column changes. The
+ * copies would hide duplicate changes, so the rows of another table are written to files. One copy rejects some rows,
+ * and must still receive the rest.
  */
 import path from 'node:path';
 import type { Random } from '@barnabas/common';

@@ -1,4 +1,7 @@
-/** A PostgreSQL of our own, on loopback, with its data in a temporary folder. Installed from Debian's packages if need be. */
+/**
+ * A dedicated PostgreSQL server on loopback, with its data in a temporary directory. Installed from Debian's packages
+ * if necessary.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Entries of Redis streams through topics into other streams of the same server, which crashes: with a consumer group and
- * without. The log of the server has all that it has acknowledged.
+ * Copies Redis stream entries through topics into other streams on the same server, with and without a consumer group,
+ * while the server crashes. The server's log contains every write that it has acknowledged.
  */
 import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

@@ -1,6 +1,6 @@
 /**
- * What is moved while things break, and how the two ends are compared. Each scenario writes to a real source as its users
- * do, and its sink writes to a real target.
+ * The data flows that run during the faults, and the comparison of their two ends. Each scenario writes to a real
+ * source as its users would, and its sink writes to a real target.
  */
 import fs from 'node:fs';
 import http from 'node:http';

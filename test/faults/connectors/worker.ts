@@ -1,4 +1,4 @@
-/** `node worker.js BOOTSTRAP`: a Connect worker with the connectors in the box. Prints the address of its REST interface. */
+/** `node worker.js BOOTSTRAP`: a Connect worker with the bundled connectors. Prints the address of its REST API. */
 import { createPinoLogger } from '@barnabas/common/node';
 import { ConnectWorker } from '@barnabas/connect';
 

@@ -1,12 +1,12 @@
 /**
- * Judges a history of acknowledged writes against what the log gave back. Pure.
+ * Checks a history of acknowledged writes against the records read from the log. Pure.
  *
- * The anomalies carry the names of Jepsen's Kafka tests:
- *   lost-write            acknowledged, and not in the log
+ * The anomalies are named as in Jepsen's Kafka tests:
+ *   lost-write            acknowledged, but not in the log
  *   duplicate             in the log more than once
  *   inconsistent-offsets  acknowledged at one offset, found at another
- *   nonmonotonic-send     one producer's records in an order other than sent
- *   unsent                in the log, and never sent
+ *   nonmonotonic-send     a producer's records are not in the order sent
+ *   unsent                in the log, but never sent
  */
 
 /** A record's identity: which producer sent it, as its how-manieth to this partition. */

@@ -1,7 +1,7 @@
 /**
- * `npm run suite -- crash --kills N --seed S`: kills a real node with SIGKILL again and again in the middle
- * of a produce with acks=all, and checks after each restart that every acknowledged record is there,
- * in order, once. Prints a line for each kill; ends with 1 at the first anomaly, keeping the data.
+ * `npm run suite -- crash --kills N --seed S`: repeatedly kills a real node with SIGKILL during a produce request with
+ * acks=all. After each restart, checks that every acknowledged record is present exactly once and in order. Prints a
+ * line per kill. Exits with status 1 at the first anomaly, and keeps the data.
  */
 import { SeededRandom } from '@barnabas/common';
 import fs from 'node:fs';

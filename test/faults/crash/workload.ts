@@ -1,6 +1,6 @@
 /**
- * Producers that keep sending through every crash, and the reader that looks at what is left.
- * Everything sent and everything acknowledged is written down for the checker.
+ * Producers that keep sending through every crash, and a reader for the surviving records. All sends and
+ * acknowledgements are recorded for the checker.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Acknowledged, Found, Sent } from './checker.js';

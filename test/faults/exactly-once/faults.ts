@@ -1,4 +1,6 @@
-/** What a run of the pipeline breaks: what chaos does, its own processes, and the coordinators that it depends on. */
+/**
+ * The faults of a pipeline run: those of the chaos suite, plus faults in the pipeline's processes and its coordinators.
+ */
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
 import { begin, choose, kill, pause } from '../chaos/faults.js';
 import type { FaultContext, RunningFault } from '../chaos/faults.js';

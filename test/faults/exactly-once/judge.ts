@@ -1,11 +1,11 @@
 /**
- * Judges a pipeline: each input has exactly one committed output. Pure. Inputs and outputs are numbers; an output has
- * the number of the input that it was made of.
+ * Checks that each input of a pipeline has exactly one committed output. Pure. Inputs and outputs are numbers, and an
+ * output has the number of the input that produced it.
  *
  *   missing      an input without an output
- *   duplicate    an input with more than one
- *   unsent       an output that is made of nothing
- *   withdrawn    an output that a reader was given, and that is not there in the end
+ *   duplicate    an input with more than one output
+ *   unsent       an output without an input
+ *   withdrawn    an output that was delivered to a reader but is missing at the end
  */
 export interface Outcome {
   /** Everything in the topic that is read, from its beginning to its end. */

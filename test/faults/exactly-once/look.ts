@@ -1,4 +1,4 @@
-/** What an operator would look at when a pipeline stands still: the answers of the command line, printed. */
+/** Prints diagnostics for a stalled pipeline: the output of the commands that an operator would run. */
 import { execFile } from 'node:child_process';
 import { program } from '../../support/node-process.js';
 

@@ -1,8 +1,8 @@
 /**
- * `npm run suite -- exactly-once --minutes N --seed S`: programs in several languages read a topic, work, and write to
- * another in transactions, while brokers, coordinators, gateways and the programs themselves are killed, paused and cut
- * off. In the end each input must have exactly one committed output. docs/testing-chaos.md says how to read what it
- * prints. Ends with 1 at the first anomaly, keeping data and logs.
+ * `npm run suite -- exactly-once --minutes N --seed S`: programs in several languages read a topic, process its
+ * records, and write to another topic in transactions, while brokers, coordinators, gateways and the programs
+ * themselves are killed, paused and isolated. At the end, each input must have exactly one committed output.
+ * docs/testing-chaos.md explains the output. Exits with status 1 at the first anomaly, and keeps the data and logs.
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';

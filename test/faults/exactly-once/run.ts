@@ -1,8 +1,8 @@
 /**
- * One run of the pipeline, from the start of the cluster to the verdict.
+ * One run of the pipeline, from cluster startup to the result.
  *
- *   start -> write inputs, work -> faults -> heal -> inputs stop -> each has an output -> workers end ->
- *   read everything -> judge
+ *   start -> write and process inputs -> faults -> heal -> inputs stop -> each has an output -> workers exit ->
+ *   read everything -> check
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * The TypeScript client's part of the pipeline: the loop of docs/client-typescript.md, in a process of its own.
- * Its arguments are those of examples/clients' exactly-once programs: HOST:PORT NAME FROM TO.
+ * The pipeline's TypeScript worker, which runs the loop from docs/client-typescript.md in its own process. It takes the
+ * same arguments as the exactly-once programs in examples/clients: HOST:PORT NAME FROM TO.
  */
 import { BarnabasClient } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * The processes of a pipeline: so many seats, each with a transactional id of its own, in which a process is killed,
- * paused and started again. An error ends such a program: then the next process in its seat begins at another gateway.
+ * The pipeline's worker processes. Each slot has its own transactional id, and its process is killed, paused and
+ * restarted. A worker exits on an error, and the next process in its slot starts with a different gateway.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';

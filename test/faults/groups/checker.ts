@@ -1,32 +1,32 @@
 /**
- * Judges what members of a group were given and committed. Pure; events go in as they come.
+ * Checks the records that group members received and the offsets that they committed. Pure; consumes events as they
+ * occur.
  *
- *   lost                    acknowledged to its writer, and given to no member
- *   unsent                  given to a member, and never sent, or sent to another partition
+ *   lost                    acknowledged to its writer, but delivered to no member
+ *   unsent                  delivered to a member, but never sent or sent to another partition
  *   inconsistent            two values at one offset
  *   duplicate-write         one value at two offsets
- *   not-owned               given to a member that was not assigned the partition, or had given it up
- *   skipped, out-of-order   the offsets of one assignment do not follow each other
- *   committed-backwards     a committed offset is lower than before
- *   committed-unseen        committed beyond what members have printed
- *   begun-behind-commit     a member begins below what was committed before
- *   needless-repeat         records given twice although the owner before gave the partition up in good order and
- *                           no node was in trouble: a member that leaves in good order commits what it is done with
- *   two-owners              the coordinator says that two members own one partition
- *   fenced-goes-on          the coordinator has long said that another member owns the partition, nothing hinders the
- *                           old owner, and it is given records still
- *   committed-by-fenced     committed beyond what owners have printed: by a member that had been one before
+ *   not-owned               delivered to a member that was not assigned the partition, or had released it
+ *   skipped, out-of-order   the offsets within one assignment are not consecutive
+ *   committed-backwards     a committed offset decreased
+ *   committed-unseen        an offset was committed beyond the records that members printed
+ *   begun-behind-commit     a member starts below the previously committed offset
+ *   needless-repeat         records were redelivered although the previous owner released the partition cleanly and
+ *                           no node had a fault: a member that leaves cleanly commits what it has processed
+ *   two-owners              the coordinator reports two owners for one partition
+ *   fenced-goes-on          the old owner still receives records long after the coordinator reported a new owner,
+ *                           although no fault affects it
+ *   committed-by-fenced     a former owner committed beyond the records that owners printed
  *
- * Records may be given twice where an owner was killed or fenced or could not be reached, or a node was down
- * as a partition changed hands: at most what had been printed of it and was not committed. Both numbers are
- * counted for each change of hands.
+ * Records may be redelivered if an owner was killed, fenced or unreachable, or if a node was down when a partition
+ * changed owner. Redelivery is limited to the records that were printed but not committed. Both the actual number and
+ * the limit are counted for each handover.
  *
- * A member that stood still or was cut off goes on where it was until it hears that it was fenced. What it is
- * given meanwhile is counted, and nothing of it counts for an owner: who owns a partition is what the
- * coordinator says.
+ * A stalled or isolated member continues from its position until it learns that it was fenced. The records that it
+ * receives in the meantime are counted, but not as received by an owner: the coordinator alone determines ownership.
  *
- * Relies on: logs that begin with offset 0 and have no gaps, one group that begins with the first record, and
- * members that print a record before they acknowledge it.
+ * Assumes that logs start at offset 0 and have no gaps, that a single group starts at the first record, and that
+ * members print a record before acknowledging it.
  */
 import { handOversOf } from './hand-overs.js';
 import type { Assignment, HandOver } from './hand-overs.js';

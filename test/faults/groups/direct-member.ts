@@ -1,6 +1,6 @@
 /**
- * A member of the groups harness on the TypeScript client, straight to the leaders; says the same lines as
- * examples/clients (test/support/group-member.ts).
+ * A member for the groups harness that uses the TypeScript client and connects directly to the leaders. Prints the same
+ * lines as examples/clients (test/support/group-member.ts).
  *
  *   node direct-member.js HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
  */

@@ -1,6 +1,6 @@
 /**
- * What a run of the groups harness breaks, and how it is mended: plain deaths, processes that stand still, and
- * links that are cut or slow. What a fault is made of is chaos' business: test/faults/chaos/faults.ts.
+ * The faults of the groups harness, and their repair: killed processes, stalled processes, and cut or slow links. The
+ * fault primitives are in test/faults/chaos/faults.ts.
  */
 import { begin, choose, cutOff, kill, pause, slow, stop } from '../chaos/faults.js';
 import type { FaultContext, RunningFault } from '../chaos/faults.js';

@@ -1,7 +1,7 @@
 /**
- * The members of a run: so many seats, each with a language and a gateway to begin with, and in each seat a
- * process that is killed, told to leave, hindered and started again. Every process is a member of its own in the
- * history: `go-2.1` is the first process in the second seat of Go.
+ * The members of a run. Each slot has a language and an initial gateway, and its process is killed, asked to leave,
+ * disrupted and restarted. Each process is a separate member in the history: `go-2.1` is the first process in the
+ * second Go slot.
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

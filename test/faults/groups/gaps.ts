@@ -1,4 +1,4 @@
-/** How long members, and single partitions, go without a record. */
+/** Measures how long members and individual partitions go without receiving a record. */
 import type { GroupEvent } from './history.js';
 
 export class Gaps {

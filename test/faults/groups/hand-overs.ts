@@ -1,9 +1,9 @@
 /**
- * How partitions went from one assignment to the next: what was given twice, how much that could be at most,
- * and by whose end it came about.
+ * Records partition handovers between assignments: the records redelivered, the upper limit for them, and the member
+ * whose exit caused the redelivery.
  *
- * Does not judge. Whose end it was is told by who had printed what is given twice: an owner that has printed
- * nothing may come and go in good order between one that was killed and the next.
+ * Performs no checks. Redelivery is attributed to the member that first printed the records, because an owner that
+ * printed nothing may join and leave cleanly between a killed owner and the next one.
  */
 import type { Troubles } from './troubles.js';
 

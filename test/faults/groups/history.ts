@@ -1,6 +1,6 @@
 /**
- * What happened in a run of the groups harness, in the order in which the harness heard of it. A member is
- * one process: started again, it is another one.
+ * The events of a groups run, in the order in which the harness observed them. A member is one process, so a restarted
+ * process is a new member.
  */
 
 export type GroupEvent =

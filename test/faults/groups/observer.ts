@@ -1,6 +1,6 @@
 /**
- * Asks again and again, from outside, what the group has committed and who owns what. A node that cannot be
- * asked at the moment is no finding: it is asked again.
+ * Polls the group's committed offsets and assignment from outside. An unreachable node is not an anomaly, and the
+ * request is retried.
  */
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, GroupDescription } from '@barnabas/client';

@@ -1,15 +1,16 @@
 /**
- * `npm run rolling`: restarts the members of a group one at a time, each told to leave and started again,
- * once with static members and once without, under a steady load.
+ * `npm run rolling`: performs a rolling restart of a group's members under a steady load, once with static membership
+ * and once without. Each member is asked to leave and then restarted.
  *
- *   static    nothing may move: the others hear of nothing, and the member comes back to its partitions
- *   dynamic   partitions go from the member to others and back; none may go from one of the others to another
+ *   static    no partition may move: the other members are not notified, and the member gets its partitions back
+ *   dynamic   partitions move from the member to others and back; none may move between the other members
  *
- * Prints how long the others, the partitions that stay with them, and the partitions of the member that is
- * restarted go without a record, and how long records that were there waited for the others; the same for a time in
- * which nothing is done, since a busy machine has gaps of its own. Ends with 1 when something moves that should not,
- * or when the checker of the groups harness finds something; with `--check` also when one of the others goes without a
- * record for longer than 200 ms, or a record waited for one of them for so long.
+ * Prints how long the other members, the partitions that they keep, and the restarted member's partitions go without a
+ * record, and how long available records waited for the other members. Prints the same for a period without restarts,
+ * because a busy machine causes gaps of its own.
+ *
+ * Exits with status 1 if a partition moves that should not, or if the groups checker finds an anomaly. With `--check`,
+ * also fails if one of the other members goes without a record, or leaves a record waiting, for longer than 200 ms.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';

@@ -1,8 +1,8 @@
 /**
- * One run, from the start of the cluster to the verdict.
+ * One run, from cluster startup to the result.
  *
- *   start -> members join -> write -> faults, one after another or over each other -> heal -> the group is
- *   stable -> writers stop -> no lag -> members leave -> judge
+ *   start -> members join -> write -> sequential or overlapping faults -> heal -> the group is
+ *   stable -> writers stop -> no lag -> members leave -> check
  */
 import { SeededRandom } from '@barnabas/common';
 import { bringFaults } from '../chaos/bring-faults.js';

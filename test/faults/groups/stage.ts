@@ -1,6 +1,6 @@
 /**
- * What every run of the groups harness stands on: a cluster, a topic, writers, the fleet of members, the
- * observer, and the checker that hears of everything. Starts it, waits for it, ends it.
+ * The fixture for every run of the groups harness: a cluster, a topic, writers, the members, the observer, and the
+ * checker that receives all events. Starts them, waits for them, and stops them.
  */
 import { createWriteStream, mkdirSync } from 'node:fs';
 import type { WriteStream } from 'node:fs';

@@ -1,4 +1,6 @@
-/** When nodes and members of a run had something in their way, and for how long that excuses what is not as it should be. */
+/**
+ * Tracks when faults affected the nodes and members of a run, and for how long they excuse otherwise invalid behaviour.
+ */
 
 /** After a node serves again its effects on groups may last: elections, sessions, commits that are tried again. */
 const AFTERMATH_MS = 15_000;

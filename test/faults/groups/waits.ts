@@ -1,6 +1,6 @@
 /**
- * How long records that their writer knows to be in the log wait until a member has them. Unlike a silence
- * (gaps.ts) that is no longer where a writer, a disk or the whole machine stands still: it is the group's doing.
+ * Measures the time from a record's acknowledgement until a member receives it. Unlike a gap (gaps.ts), this time does
+ * not grow when a writer, a disk or the whole machine stalls, so it is attributable to the group.
  */
 import type { GroupEvent } from './history.js';
 

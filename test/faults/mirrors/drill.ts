@@ -1,6 +1,6 @@
 /**
- * The disaster drill, in the steps of docs/datacenters.md: mirror, lose the first cluster, fail over, go back, both
- * directions at once. Producers and groups work all the time; each step is judged by judge.ts.
+ * The disaster recovery drill, following docs/datacenters.md: mirror, lose the first cluster, fail over, fail back, and
+ * mirror in both directions. Producers and groups run throughout, and judge.ts checks each step.
  */
 import type { Random } from '@barnabas/common';
 import { setTimeout as sleep } from 'node:timers/promises';

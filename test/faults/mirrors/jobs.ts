@@ -1,4 +1,4 @@
-/** A queue at one site: jobs that are sent, and a worker that says what it was given and what it has done. */
+/** A queue at one site: the jobs sent to it, and a worker that reports the jobs it received and completed. */
 import type { BarnabasClient, QueueConsumer } from '@barnabas/client';
 import type { Delivery, Job } from './judge.js';
 import type { Site } from './site.js';

@@ -1,6 +1,6 @@
 /**
- * Judges a disaster drill by what clients saw and what the logs hold. Pure: facts in, problems out, the first few of each
- * kind. What is promised: docs/protocols/mirroring.md, section 7.
+ * Checks a disaster recovery drill against the clients' observations and the contents of the logs. Pure: takes the
+ * facts and returns the first few problems of each kind. The guarantees are in docs/protocols/mirroring.md, section 7.
  */
 export interface Place {
   readonly topic: string;

@@ -1,4 +1,7 @@
-/** The line between two sites, as it is over a thousand kilometres: slow, narrow, cut for a while, its connections forgotten. */
+/**
+ * The link between two sites a thousand kilometres apart: high latency, low bandwidth, outages, and dropped
+ * connections.
+ */
 import type { Random } from '@barnabas/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Site } from './site.js';

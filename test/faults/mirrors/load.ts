@@ -1,4 +1,4 @@
-/** Producers and groups that work at one site until they are told to stop, and what they saw. */
+/** Producers and groups that run at one site until stopped, and their observations. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { Pace } from '../chaos/pace.js';
 import type { Acknowledged, Commit, LoggedRecord } from './judge.js';

@@ -1,12 +1,13 @@
 /**
- * `npm run suite -- mirrors --seed 1`: two clusters of real processes, the second mirrors the first. The first is killed under load,
- * groups go on at the second, and everything goes back. The steps are those of docs/datacenters.md, typed as they stand there.
+ * `npm run suite -- mirrors --seed 1`: runs two clusters of real processes, with the second mirroring the first. The
+ * first is killed under load, groups continue on the second, and then everything fails back. The steps are taken
+ * verbatim from docs/datacenters.md.
  *
  *   --seconds 20    how long each of the three times of load lasts
  *   --rate 300      records a second
  *   --brokers 2     of each cluster
  *
- * Exit: 0 all is as promised, 1 it is not; data and logs are kept then.
+ * Exits with status 0 if all guarantees hold. Otherwise exits with status 1, and keeps the data and logs.
  */
 import { SeededRandom } from '@barnabas/common';
 import fs from 'node:fs';

@@ -1,4 +1,4 @@
-/** The commands of docs/datacenters.md, so that the drill types what the page tells an operator to type. */
+/** Extracts the commands from docs/datacenters.md, so that the drill runs exactly what operators are told to run. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { repository } from '../../support/node-process.js';

@@ -1,4 +1,4 @@
-/** One datacenter of the drill: a cluster of real processes, the commands that its operator types, and what its logs hold. */
+/** One datacenter in the drill: a cluster of real processes, its operator's commands, and the contents of its logs. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';
 import path from 'node:path';

@@ -1,4 +1,6 @@
-/** The workers of a run: processes in several languages that are killed and paused, and start again when they end. */
+/**
+ * The workers of a run: processes in several languages that are killed and paused, and are restarted when they exit.
+ */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

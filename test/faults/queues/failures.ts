@@ -1,6 +1,6 @@
 /**
- * Deliveries that have failed, as the coordinator has written them down in __share_group_state: of each record the
- * highest number that stands there. Read from the whole log, since what is done with leaves no trace in its last page.
+ * Failed deliveries as the coordinator recorded them in __share_group_state: the highest count stored for each record.
+ * Reads the whole log, because finished records leave no trace in the latest page.
  */
 import { decodeShareRecord } from '@barnabas/broker/parts';
 import type { BarnabasClient } from '@barnabas/client';

@@ -1,12 +1,12 @@
 /**
- * What workers have printed, compared with what was sent:
+ * Compares the workers' output with the records that were sent:
  *
- *   lost          an acknowledged record was neither worked on nor given up
- *   twice         a record was worked on again, and no delivery of it has failed: its worker had time, and was there
- *   order         a record was worked on before an earlier one with the same key
- *   dead-letters  a record that always fails is no dead letter, or one is that need not be
- *   counts        a dead letter was delivered less often than the group allows, or more often
- *   early         a record came before its time (reminders.ts)
+ *   lost          an acknowledged record was neither processed nor abandoned
+ *   twice         a record was processed again although no delivery failed: its worker was alive and had enough time
+ *   order         a record was processed before an earlier one with the same key
+ *   dead-letters  a record that always fails was not dead-lettered, or a record was dead-lettered needlessly
+ *   counts        a dead letter was delivered fewer or more times than the group's limit
+ *   early         a record was delivered before it was due (reminders.ts)
  */
 export interface RecordPlace {
   readonly partition: number;

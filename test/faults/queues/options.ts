@@ -1,4 +1,4 @@
-/** Settings of the group under test: short, so that a run sees many time-outs. */
+/** Settings of the group under test. Durations are short, so that a run has many timeouts. */
 export const QUEUE_OPTIONS = {
   deliveryCountLimit: 10,
   recordLockDurationMs: 5_000,

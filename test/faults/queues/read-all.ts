@@ -1,4 +1,4 @@
-/** The records of a topic from its beginning to its present end. */
+/** Reads a topic from its beginning to its current end. */
 import type { BarnabasClient, ConsumerRecord } from '@barnabas/client';
 
 const KNOWN_MS = 60_000;

@@ -1,6 +1,6 @@
 /**
- * A second queue in the same cluster, whose topic keeps records for seconds: each of them waits for longer, and every third
- * fails at first. All must come, and none before its time.
+ * A second queue in the same cluster, whose topic has a retention of a few seconds. Each record is delayed for longer
+ * than that, and every third one fails at first. All must be delivered, and none before it is due.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BarnabasClient } from '@barnabas/client';

@@ -1,7 +1,7 @@
 /**
- * One run, from the start of the cluster to the verdict.
+ * One run, from cluster startup to the result.
  *
- *   start -> send and work -> faults, one after another or over each other -> heal -> the queue is empty -> judge
+ *   start -> send and process -> sequential or overlapping faults -> heal -> the queue is empty -> check
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';

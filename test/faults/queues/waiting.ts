@@ -1,12 +1,12 @@
 /**
- * `npm run suite -- queues:waiting`: a million records of a queue wait for their time. Memory must stay as it is, and each must be
- * delivered within a second of its time. After a kill the group reads its queue again first: that takes its time, which is
- * told, and from then on the second holds again.
+ * `npm run suite -- queues:waiting`: tests a queue with a million delayed records. Memory use must stay flat, and each
+ * record must be delivered within a second of its due time. After a kill, the group first rereads its queue. That time
+ * is reported, and the one-second limit applies again afterwards.
  *
  *   --records 1000000   that wait for an hour
  *   --due 2000          that come due in each of the two trials, over 20 seconds
  *
- * Exit: 0 all is so, 1 it is not.
+ * Exits with status 0 if these conditions hold, or 1 otherwise.
  */
 import { readFileSync, mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';

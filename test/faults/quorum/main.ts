@@ -1,11 +1,11 @@
 /**
- * `npm run suite -- quorum --kills N --seed S`: three real controllers under a steady load of metadata changes
- * and linearizable queries. Kills the leader with SIGKILL again and again, then stops it with SIGSTOP for
- * `--pause` seconds and lets it go on. Prints a line for each, and how long it took until a controller led.
+ * `npm run suite -- quorum --kills N --seed S`: runs three real controllers under a steady load of metadata changes and
+ * linearizable queries. Repeatedly kills the leader with SIGKILL, then suspends it with SIGSTOP for `--pause` seconds
+ * and resumes it. Prints a line for each fault, with the time until there was a leader again.
  *
- * Ends with 1 if an acknowledged change is lost or a query was stale; the data are kept then. With
- * `--check` also if a new leader took longer than twice the election time-out, which on a machine that
- * has other things to do says little.
+ * Exits with status 1, and keeps the data, if an acknowledged change was lost or a query was stale. With `--check`,
+ * also fails if electing a new leader took longer than twice the election timeout, which means little on a busy
+ * machine.
  */
 import { SeededRandom } from '@barnabas/common';
 import { registersProblem } from '@barnabas/sim/linearizability';

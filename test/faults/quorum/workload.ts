@@ -1,9 +1,9 @@
 /**
- * A steady load of metadata changes and linearizable queries on three controllers, and the record of
- * what every caller was told: topics created, the retention of a few topics written and read.
+ * A steady load of metadata changes and linearizable queries on three controllers, and a history of all responses. The
+ * load creates topics, and writes and reads the retention setting of a few topics.
  *
- * Moments are numbers of one counter in this process: a call is invoked before it leaves and has ended
- * once its answer is here, so their order is one of real time.
+ * Timestamps come from a single counter in this process. A call's invocation is recorded before it is sent, and its
+ * completion after the response arrives, so the order is consistent with real time.
  */
 import { announcedFeatures } from '@barnabas/metadata';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';

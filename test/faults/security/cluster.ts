@@ -1,8 +1,8 @@
 /**
- * Three controllers, three brokers and two gateways as real processes, each at the page's port on an address of its own,
- * with the configuration that the page has given them so far.
+ * Three controllers, three brokers and two gateways as real processes. Each has its own address, and uses the port from
+ * the rollout guide and the configuration from the guide's steps so far.
  *
- * Invariant: of one kind of node, one at a time is down, and the next one follows when it has caught up.
+ * Invariant: only one node of each kind is down at a time, and the next is restarted only after it has caught up.
  */
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';

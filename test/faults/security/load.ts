@@ -1,6 +1,6 @@
 /**
- * Clients that go on while the cluster changes: writers, straight to the leaders and through gateways, a member of a
- * group that reads everything, and a reader of metadata. Whatever fails for one of them is a problem.
+ * Clients that keep running while the cluster changes: writers that connect directly to leaders and through gateways, a
+ * group member that reads everything, and a metadata reader. Any client failure is reported as a problem.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';

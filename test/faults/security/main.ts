@@ -1,10 +1,10 @@
 /**
- * `npm run suite -- security`: secures a running cluster as docs/security-rollout.md says, step by step and under load; then
- * renews all certificates, and goes back to the beginning. `--short` ends after the renewal. `--at-once` does
- * too, and comes to the page's last step by one restart of all nodes, before the load begins.
+ * `npm run suite -- security`: secures a running cluster under load, following docs/security-rollout.md step by step.
+ * Then renews all certificates and rolls back to the initial state. `--short` stops after the renewal. `--at-once` also
+ * stops there, and reaches the guide's last step with a single restart of all nodes before the load starts.
  *
- * Ends with 1 if a request of a client failed, a record was lost, or the cluster was open where it should be closed; its
- * files are kept then.
+ * Exits with status 1, and keeps the cluster's files, if a client request failed, a record was lost, or the cluster
+ * allowed access that it should have denied.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

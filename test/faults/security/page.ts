@@ -1,4 +1,4 @@
-/** docs/security-rollout.md as data: what each of its steps adds to the nodes' configuration, and its commands. */
+/** Parses docs/security-rollout.md into each step's additions to the node configuration, and its commands. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { repository } from '../../support/node-process.js';

@@ -1,6 +1,7 @@
 /**
- * Certificates of a running cluster, renewed as the page says: the authority first, then everything that it signs, then
- * the old authority goes. Looks from outside at what each port shows and whom it lets in.
+ * Renews the certificates of a running cluster as the rollout guide describes: first the CA, then all certificates that
+ * it signs, and finally the old CA is removed. Checks from outside which certificate each port presents and which
+ * clients it accepts.
  */
 import { once } from 'node:events';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** The application of a kills run, as its arguments say: BOOTSTRAP STATE-DIR GUARANTEE THREADS STANDBYS [INSTANCE-ID]. */
+/**
+ * The application under test, configured by its arguments: BOOTSTRAP STATE-DIR GUARANTEE THREADS STANDBYS
+ * [INSTANCE-ID].
+ */
 import type { StreamsOptions } from '@barnabas/streams';
 import { APPLICATION, topology as build } from './topology.js';
 

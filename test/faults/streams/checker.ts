@@ -1,9 +1,9 @@
 /**
- * Compares what the instances of a kills run wrote with what the input gives when it is computed in one go.
+ * Compares the instances' output with the result of a batch computation over the same input.
  *
- *   repeated, missing   an update of a word's count that came twice, or never: 1, 2, 3, … is right
- *   wrong-count         the last count of a word is not how often it was written
- *   wrong-pairs         a click and a view within the window that were joined twice, or never; others that were joined
+ *   repeated, missing   an update of a word's count is duplicated or missing; the correct sequence is 1, 2, 3, …
+ *   wrong-count         a word's final count differs from the number of times it was written
+ *   wrong-pairs         a click and a view within the window were joined twice or never, or another pair was joined
  */
 export interface WrittenRecord {
   readonly key: string;

@@ -1,4 +1,4 @@
-/** What breaks in a kills run, and how it is mended. */
+/** The faults of the streams suite, and their repair. */
 import type { ProcessCluster } from '../../support/process-cluster.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import type { Instance } from './instance.js';

@@ -1,4 +1,6 @@
-/** One of the application's instances in a kills run: a seat whose process comes and goes, and its state on disk. */
+/**
+ * One application instance in the streams suite: a slot whose process is killed and restarted, and its on-disk state.
+ */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** The input of a kills run, written at a steady rate, and the reading of what is committed in the end. */
+/** Writes the input of the streams suite at a steady rate, and reads the committed output at the end. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
 import type { Pace } from '../chaos/pace.js';

@@ -1,7 +1,8 @@
 /**
- * `npm run suite -- streams --minutes N --seed S`: instances of a streams application count words and join two streams, exactly
- * once, while instances and brokers are killed. Then what they wrote is compared with the result computed in one go, and
- * the instances are restarted one by one, which must move no state. Exit: 0 all is right, 1 it is not; data and logs stay.
+ * `npm run suite -- streams --minutes N --seed S`: instances of a streams application count words and join two streams
+ * with exactly-once semantics, while instances and brokers are killed. Their output is then compared with a batch
+ * computation, and the instances are restarted one at a time, which must not move any state. Exits with status 0 on
+ * success. Otherwise exits with status 1, and keeps the data and logs.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';

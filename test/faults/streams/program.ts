@@ -1,4 +1,4 @@
-/** An instance of the application of a kills run, in one thread or several; see application.ts. */
+/** Runs an instance of the application under test, in one or more threads. See application.ts. */
 import path from 'node:path';
 import { Streams, StreamThreads } from '@barnabas/streams';
 import { options, report, topology } from './application.js';

@@ -1,4 +1,4 @@
-/** What a kills run computes: a word count over a repartition topic, and a join of two streams within a window. */
+/** The topology under test: a word count over a repartition topic, and a windowed join of two streams. */
 import { JoinWindows, Serdes, StreamsBuilder } from '@barnabas/streams';
 import type { Topology } from '@barnabas/streams';
 
