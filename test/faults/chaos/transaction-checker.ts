@@ -5,7 +5,7 @@
  *
  *   precommitted-read       delivered to a reader before the client requested the commit
  *   torn                    only part of a transaction is in the log
- *   G0                      two transactions of one transactional id appear in a different order than they were executed
+ *   G0                      two transactions of one transactional id appear out of execution order
  *   G1c                     a transaction began after a reader received another, but precedes it in a partition
  */
 import { FINAL } from './history.js';

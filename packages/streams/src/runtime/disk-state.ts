@@ -2,8 +2,8 @@
  * One on-disk store of a task. The changelog position up to which the store is complete is written in the same atomic
  * batch as the state, so the two remain consistent after a crash.
  *
- *   0              the next changelog offset to restore from (8 bytes), the time at which the store was complete up to it
- *                  (8 bytes, milliseconds), and the changelog's topic id; stores of earlier versions have only the offset
+ *   0              the next changelog offset to restore from (8 bytes), when the store was complete up to it
+ *                  (8 bytes, milliseconds), and the changelog's topic id; older stores have only the offset
  *   1, key         an entry
  */
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
