@@ -35,7 +35,7 @@ export class AccessMetrics {
     });
   }
 
-  /** Counts the connections of a listener, which `gate` decides about. */
+  /** Wraps `gate`, which admits or rejects a listener's connections, so that they are counted. */
   gate(listener: string, gate: ConnectionGate): ConnectionGate {
     this.#open.set(listener, this.#open.get(listener) ?? 0);
     const count = (by: number) => this.#open.set(listener, (this.#open.get(listener) ?? 0) + by);
@@ -58,13 +58,13 @@ export class AccessMetrics {
     };
   }
 
-  /** `user`: as the client calls itself. */
+  /** `user` is the name that the client claims. */
   login(listener: string, isTaken: boolean, user?: string): void {
     this.#logins.add(1, { listener, outcome: isTaken ? 'successful' : 'failed' });
     if (!isTaken) this.refusals.login(listener, user);
   }
 
-  /** Counts the logins of connections by this mechanism. */
+  /** Wraps the mechanism so that its connection authentications are counted. */
   counted(listener: string, mechanism: SaslMechanism): SaslMechanism {
     return {
       name: mechanism.name,
@@ -89,7 +89,10 @@ export class AccessMetrics {
   }
 }
 
-/** In the first message of PLAIN, `[authorization id] NUL user NUL password`, or of SCRAM, `n,,n=user,r=nonce`. */
+/**
+ * Extracts the user from the first message of PLAIN (`[authorization id] NUL user NUL password`) or SCRAM
+ * (`n,,n=user,r=nonce`).
+ */
 function claimedUser(message: string): string | undefined {
   const [, user, password] = message.split('\0');
   return password === undefined ? /^[nyp][^,]*,[^,]*,n=([^,]*)/.exec(message)?.[1] : user;

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 export function generateClusterId(): string {
   for (;;) {
     const id = randomBytes(16).toString('base64url');
-    // One that begins with a dash would be taken for an option.
+    // An id that starts with a dash would be parsed as a command-line option.
     if (!id.startsWith('-')) return id;
   }
 }

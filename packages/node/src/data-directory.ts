@@ -17,18 +17,18 @@ import { DirectoryInUseError, lockDirectory } from './process-lock.js';
 import type { ProcessLock } from './process-lock.js';
 
 export interface Identity {
-  /** Undefined for a node that was not told: its controllers know, and its roles check. */
+  /** Undefined if the node was not given one. Its controllers know the id, and its roles verify it. */
   readonly clusterId: string | undefined;
   readonly nodeId: number;
 }
 
 export interface DataDirectory {
   readonly path: string;
-  /** What the directory says of itself; undefined at the first start. */
+  /** The identity stored in the directory; undefined on first start. */
   readonly identity: Identity | undefined;
-  /** Notes whose data this is, durably; throws if it is another's. */
+  /** Durably records the owner of the data. Throws if the directory belongs to another node or cluster. */
   claim(identity: Identity): void;
-  /** Lets another process have it. */
+  /** Releases the lock, so that another process can use the directory. */
   release(): void;
 }
 
@@ -63,7 +63,7 @@ function makeDirectory(directory: string): void {
   try {
     const first = mkdirSync(directory, { recursive: true });
     if (first === undefined) return;
-    // A new name is on disk only once its parent is synced.
+    // A new directory entry is durable only after its parent directory is fsynced.
     for (let made = directory; made.length >= first.length; made = path.dirname(made))
       syncDirectory(path.dirname(made));
   } catch (error) {
@@ -102,7 +102,7 @@ function refuseOther(root: string, stored: Identity | undefined, claimed: Identi
   }
 }
 
-/** What a directory says of itself, whether or not a node has it open; undefined for one that says nothing. */
+/** Reads a directory's identity, even while a node has it open. Undefined if none is stored. */
 export function readIdentity(directory: string): Identity | undefined {
   return readProperties(propertiesFile(path.resolve(directory)));
 }
@@ -129,7 +129,7 @@ function readProperties(file: string): Identity | undefined {
   return { clusterId, nodeId: Number(nodeId) };
 }
 
-/** Whole or not at all, also when the power goes: written aside, synced, renamed, and the rename synced. */
+/** Atomic even on power loss: writes a temporary file, fsyncs it, renames it, and fsyncs the rename. */
 function writeIdentity(root: string, { clusterId, nodeId }: Identity): void {
   const file = propertiesFile(root);
   const draft = `${file}.draft`;

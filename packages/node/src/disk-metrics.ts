@@ -6,11 +6,11 @@ import type { Metrics, Sample } from '@barnabas/common';
 export interface DiskDirectory {
   readonly role: 'broker' | 'controller';
   readonly directory: string;
-  /** The role has others: its metrics tell them apart. */
+  /** The role has several directories, which its metrics distinguish. */
   readonly isOneOfSeveral?: boolean;
 }
 
-/** A disk that does not answer is left out: an alert on missing values tells of it. */
+/** A disk that cannot be queried is omitted, so that an alert on missing values can detect it. */
 export function sampleDisks(metrics: Metrics, directories: readonly DiskDirectory[]): void {
   const sample = (name: string, help: string, bytes: (disk: StatsFs) => number): void =>
     metrics.sampledEach?.({ name, help, labels: ['role', 'directory'] }, () =>

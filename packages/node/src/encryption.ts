@@ -14,7 +14,7 @@ import type { ObjectStore, StoreFactory } from '@barnabas/store';
 
 const KEYS_SETTING = 'encryption.keys.location';
 
-/** From a file with `NAME=KEY` lines, the newest first. Throws a ConfigError for one that cannot be used. */
+/** Reads a file of `NAME=KEY` lines, newest first. Throws a ConfigError if the file is unusable. */
 export function readMasterKeys(file: string | null): MasterKeys {
   if (file === null) return MasterKeys.none;
   try {
@@ -26,13 +26,13 @@ export function readMasterKeys(file: string | null): MasterKeys {
   }
 }
 
-/** Of commands that read or write a node's files. */
+/** The option for commands that read or write a node's files. */
 export interface KeysFlag {
-  /** A file as encryption.keys.location names it. */
+  /** A key file in the format of encryption.keys.location. */
   readonly encryptionKeys?: string;
 }
 
-/** Databases on the disks of this machine, encrypted or not. */
+/** A factory for databases on local disks, encrypted or not. */
 export function storesWith(keysFile: string | null = null): StoreFactory {
   return new EncryptedStores(offlineLogStores, readMasterKeys(keysFile));
 }
@@ -44,14 +44,14 @@ export interface RenewalParts {
   readonly logger: Logger;
 }
 
-/** Between steps of 1 MiB: 20 MB/s at most, beside what the node has to do. */
+/** The pause between 1 MiB steps. It limits re-encryption to 20 MB/s, alongside the node's normal work. */
 const PAUSE_MS = 50;
-/** Until copies between disks are looked at again. */
+/** The interval for rechecking replicas that are being copied between disks. */
 const COPIES_PAUSE_MS = 60_000;
 
 export class NodeEncryption {
   readonly stores: EncryptedStores;
-  /** Those of each log directory. */
+  /** The stores of each log directory. */
   readonly #ofLogs = new Map<string, EncryptedStores>();
   readonly #keys: MasterKeys;
   #renewal: Promise<void> = Promise.resolve();
@@ -66,7 +66,7 @@ export class NodeEncryption {
     this.stores = new EncryptedStores(levelStoreFactory, this.#keys);
   }
 
-  /** For the databases of a log directory; the last call for it counts. */
+  /** Wraps the store factory of a log directory. The latest call for a directory takes effect. */
   readonly encrypt = (stores: StoreFactory, directory: string): StoreFactory => {
     const encrypted = this.stores.over(stores);
     this.#ofLogs.set(directory, encrypted);
@@ -77,13 +77,15 @@ export class NodeEncryption {
     return new EncryptedObjects(objects, this.#keys);
   }
 
-  /** Whether all databases have the current key, or there is none. Throws what has kept one from getting it. */
+  /**
+   * Whether all databases use the current key, or no key is configured. Throws the error that blocked re-encryption.
+   */
   get isRenewed(): boolean {
     if (this.#failure !== undefined) throw this.#failure;
     return this.#isRenewed;
   }
 
-  /** Once the roles have opened their databases. */
+  /** Starts re-encryption. Call it after the roles have opened their databases. */
   beginRenewal(parts: RenewalParts): void {
     this.#isRenewed = this.#keys.current === undefined;
     if (this.#keys.current === undefined) return;
@@ -110,18 +112,18 @@ export class NodeEncryption {
   async #renew({ metadataLog, timers, logger }: RenewalParts, key: string): Promise<void> {
     const pause = (): Promise<void> => this.#pause(timers, PAUSE_MS);
     if (metadataLog !== undefined) await this.stores.renew(metadataLog, pause);
-    // Written as the logs write them: a store is known by its location.
+    // Spell the paths exactly as the logs do, because a store is identified by its location.
     const checkpoints = [...this.#ofLogs.keys()].map((directory) => `${directory}/${CHECKPOINTS}`);
     if (!checkpoints.every((location) => this.stores.isRenewed(location))) {
       logger.info('The databases of this node are being encrypted with its current key', { key });
       await this.#renewLogs(timers, pause);
-      // They lock their directory: none but the broker opens them.
+      // Checkpoint stores lock their directory, so only the broker opens them.
       for (const location of checkpoints) await this.stores.renew(location, pause, { isOpen: true });
     }
     logger.info('Every database of this node is encrypted with its current key', { key });
   }
 
-  /** Until there is none left, also of those that come from another disk meanwhile. */
+  /** Re-encrypts logs until none remain, including those that arrive from another disk meanwhile. */
   async #renewLogs(timers: Timers, pause: () => Promise<void>): Promise<void> {
     const renewed = new Set<string>();
     for (;;) {

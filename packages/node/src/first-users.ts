@@ -13,7 +13,7 @@ import { syncDirectory } from './data-directory.js';
 
 const fileIn = (dataDir: string) => path.join(dataDir, 'meta', 'first-users.json');
 
-/** A user as an argument names it; without a password that is asked for. */
+/** A user as given on the command line. A missing password is prompted for. */
 export interface NamedUser {
   readonly name: string;
   readonly mechanism: ScramMechanism;
@@ -22,10 +22,10 @@ export interface NamedUser {
 }
 
 const EXAMPLE = "'SCRAM-SHA-512=[name=admin]'";
-/** Quotes let a password have commas. */
+/** Quotes allow commas in a password. */
 const PART = /^([\w-]+)=(?:"([^"]*)"|([^,"]*))(?:,|$)/;
 
-/** `SCRAM-SHA-512=[name=ann,password=secret,iterations=8192]`, as kafka-storage takes it. */
+/** Parses kafka-storage's syntax: `SCRAM-SHA-512=[name=ann,password=secret,iterations=8192]`. */
 export function parseFirstUser(text: string): NamedUser {
   const [, mechanism = '', list = ''] = /^([^=]+)=\[(.*)\]$/.exec(text) ?? [];
   if (!isScramMechanism(mechanism)) throw new UsageError(`--add-scram takes ${EXAMPLE}, or SCRAM-SHA-256`);
@@ -60,7 +60,7 @@ export function writeFirstUsers(dataDir: string, users: readonly FirstUser[]): v
   syncDirectory(path.dirname(fileIn(dataDir)));
 }
 
-/** Nothing where none were given. */
+/** Empty if no initial users were given. */
 export function readFirstUsers(dataDir: string): readonly FirstUser[] {
   const file = fileIn(dataDir);
   try {

@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 
-/** Below the ports that systems give to connections that are dialled: one of those would often come before the node. */
+/** The range is below the ephemeral ports, which an outgoing connection would often take before the node binds. */
 const LEAST = 10_000;
 const MOST = 30_000;
 
@@ -16,7 +16,7 @@ export async function freePorts(host: string, count: number): Promise<readonly n
   return [...ports];
 }
 
-/** Rejects for a host that is none of this machine. */
+/** Rejects if the host is not a local address. */
 function isFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer();

@@ -11,16 +11,16 @@ import type { PortAccess } from '@barnabas/handlers';
 export interface SetFacts {
   /** kafka.gateway.set */
   readonly given: string | null;
-  /** What stands before :// in kafka.listener. */
+  /** The part before :// in kafka.listener. */
   readonly listenerName: string | undefined;
-  /** Where clients reach the gateway; undefined: wherever they come in. */
+  /** The advertised host. If undefined, each client is given the address to which it connected. */
   readonly host: string | undefined;
   /** The name of this machine. */
   readonly machine: string;
   readonly access: Pick<PortAccess, 'tls' | 'isOpen'> & { readonly mechanisms: readonly { readonly name: string }[] };
 }
 
-/** Undefined: the gateway stays alone. */
+/** Undefined if the gateway joins no set. */
 export function gatewaySetName({ given, listenerName, host, machine, access }: SetFacts): string | undefined {
   if (given === 'none') return undefined;
   const logins = access.isOpen ? ['open'] : access.mechanisms.map(({ name }) => name).toSorted();

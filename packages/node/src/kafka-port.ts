@@ -28,7 +28,7 @@ export interface KafkaPortParts {
   readonly config: NodeConfig;
   readonly environment: Environment;
   readonly security: NodeSecurity;
-  /** For a broker alone: makes a gateway that opens no port. */
+  /** For a broker without a gateway: creates a gateway that opens no port. */
   readonly innerGateway: (config: GatewayConfig) => Gateway;
 }
 
@@ -38,7 +38,7 @@ interface Endpoint {
   readonly port: number;
 }
 
-/** Loaded only by a node that has the port. */
+/** Loaded only on nodes that have a Kafka listener. */
 const kafkaCode = () => import('@barnabas/kafka');
 
 export class KafkaPort {
@@ -53,14 +53,17 @@ export class KafkaPort {
     this.#gateway = gatewayOf(parts.config);
   }
 
-  /** Undefined: the node has none. */
+  /** Undefined if the node has no Kafka listener. */
   static of(parts: KafkaPortParts): KafkaPort | undefined {
     const { gateway, broker } = parts.config;
     if (gateway === undefined && broker === undefined) return undefined;
     return gatewayOf(parts.config)['kafka.listener'] === null ? undefined : new KafkaPort(parts);
   }
 
-  /** Rejects where the port cannot be had. One file may serve all nodes: where a gateway has the port, its broker does without. */
+  /**
+   * Rejects if the port cannot be bound. Nodes may share one configuration file, so if a gateway has the port, its
+   * broker runs without it.
+   */
   async listen(): Promise<void> {
     const { config, environment, security } = this.parts;
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
@@ -91,7 +94,7 @@ export class KafkaPort {
     }
   }
 
-  /** What the broker registers; after `listen`. */
+  /** The endpoints that the broker registers. Available after `listen`. */
   get endpoints(): readonly Endpoint[] {
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     if (listener === null || this.#listener === undefined) return [];
@@ -99,7 +102,7 @@ export class KafkaPort {
     return [{ name: KAFKA_ENDPOINT, ...(advertised ?? here) }];
   }
 
-  /** The roles of the process serve; `source`: the metadata that they follow. */
+  /** Call once the process's roles are serving. `source` is the metadata that they follow. */
   async serve(roles: { readonly gateway?: Gateway; readonly broker?: Role }, source: MetadataSource): Promise<void> {
     if (this.#listener === undefined) return;
     const { config, environment, security, innerGateway } = this.parts;
@@ -119,12 +122,12 @@ export class KafkaPort {
     this.#listener.serve({ localServer, ownServer, metadata: { ...knownMetadata(source, own), gateways } });
   }
 
-  /** The node is to stop soon. */
+  /** Signals that the node is about to shut down. */
   drain(): void {
     void this.#set?.leave();
   }
 
-  /** After `serve`: rejects with a fault of the gateway that opens no port. Never resolves. */
+  /** After `serve`, rejects if the internal gateway fails. Never resolves. */
   get failed(): Promise<never> {
     return this.#inner?.failed ?? new Promise(() => undefined);
   }
@@ -137,7 +140,7 @@ export class KafkaPort {
     await this.#inner?.stop(graceMs);
   }
 
-  /** Undefined: the gateway stays alone. */
+  /** Undefined if the gateway joins no set. */
   async #join(gateway: Gateway): Promise<ReturnType<typeof knownGateways> | undefined> {
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     const [[endpoint], access] = [this.endpoints, this.#access];
@@ -153,7 +156,7 @@ export class KafkaPort {
     return (await kafkaCode()).knownGateways(address, () => set.alive);
   }
 
-  /** Listeners whose logins hold here too. */
+  /** The listeners whose authentication settings also apply to this port. */
   get #others() {
     const { gateway, broker } = this.parts.config;
     return gateway?.['gateway.listeners'] ?? broker?.listeners ?? [];

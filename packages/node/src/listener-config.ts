@@ -24,7 +24,7 @@ import type { Assignments, ConfigLayer, ConfigOf } from '@barnabas/common/config
 import { CIPHER_SUITES } from '@barnabas/rpc';
 import type { TlsVersion } from '@barnabas/rpc';
 
-/** What a listener can check. */
+/** The SASL mechanisms that a listener supports. */
 const SASL_MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER', 'GSSAPI'] as const;
 
 const pemType = (what: string) =>
@@ -172,7 +172,7 @@ export const listenerConfig = defineConfig({
   }),
 });
 
-/** ADDRESS:COUNT, the count behind the last colon. */
+/** Parses ADDRESS:COUNT. The count follows the last colon. */
 function connectionCounts() {
   return custom<ReadonlyMap<string, number>>({
     allowed: 'a comma-separated list of ADDRESS:COUNT',
@@ -187,7 +187,7 @@ function connectionCounts() {
   });
 }
 
-/** Kafka's only algorithm, or none. */
+/** Accepts the only algorithm that Kafka supports, or none. */
 function hostNameCheck() {
   return custom<'https' | ''>({
     allowed: 'https, or an empty text',
@@ -198,7 +198,7 @@ function hostNameCheck() {
 
 const MAX_BROKERS = 256;
 
-/** A number, or as many as there are processors. */
+/** Accepts a number, or the value that means one broker per processor. */
 function brokerCount() {
   return custom<number | 'auto'>({
     allowed: `a whole number from 1 to ${MAX_BROKERS}, or auto`,
@@ -332,7 +332,7 @@ export type NodeWideConfig = ConfigOf<typeof nodeConfig>;
 
 const OVERRIDE = /^listener\.name\.([a-z][a-z0-9_]*)\.(.+)$/i;
 
-/** Keys given for one listener alone, by its name in upper case; and the layers without them. */
+/** The per-listener overrides, keyed by upper-case listener name, and the layers with those overrides removed. */
 export interface SplitLayers {
   readonly layers: readonly ConfigLayer[];
   readonly overrides: ReadonlyMap<string, readonly ConfigLayer[]>;
@@ -358,7 +358,7 @@ export function splitOverrides(layers: readonly ConfigLayer[]): SplitLayers {
   return { layers: rest, overrides };
 }
 
-/** The configuration of one listener: its own keys over those of all. */
+/** The configuration of one listener: its overrides on top of the shared values. */
 export function listenerConfigOf(given: Assignments, own: readonly ConfigLayer[] = []): ListenerConfig {
   const shared = [...given].filter(([name]) => listenerConfig.has(name));
   const layers = shared.map(
@@ -373,7 +373,9 @@ export function listenerConfigOf(given: Assignments, own: readonly ConfigLayer[]
 
 const OVERRIDE_VARIABLE = 'BARNABAS_LISTENER_NAME_';
 
-/** Keys that variables of the environment may stand for beside the known ones: `BARNABAS_LISTENER_NAME_CLIENT_SSL_KEYSTORE_KEY`. */
+/**
+ * The per-listener keys that are set by environment variables such as `BARNABAS_LISTENER_NAME_CLIENT_SSL_KEYSTORE_KEY`.
+ */
 export function overriddenIn(environment: Readonly<Record<string, string | undefined>>): readonly string[] {
   return Object.keys(environment).flatMap((variable) => {
     if (!variable.startsWith(OVERRIDE_VARIABLE)) return [];

@@ -40,9 +40,9 @@ export interface NodeConfig {
   readonly controller: ControllerConfig | undefined;
   readonly broker: BrokerConfig | undefined;
   readonly gateway: GatewayConfig | undefined;
-  /** What concerns the node as a whole. */
+  /** Node-wide settings. */
   readonly node: NodeWideConfig;
-  /** What listeners of the node are configured with (listener-config.ts). */
+  /** The values from which the node's listeners are configured (listener-config.ts). */
   readonly given: Assignments;
   readonly overrides: SplitLayers['overrides'];
 }
@@ -50,11 +50,11 @@ export interface NodeConfig {
 export interface NodeConfigOptions {
   readonly roles: readonly RoleName[];
   readonly layers: readonly ConfigLayer[];
-  /** Absolute. */
+  /** An absolute path. */
   readonly dataDir: string;
-  /** What the data directory says of itself. */
+  /** The identity stored in the data directory. */
   readonly stored: Identity | undefined;
-  /** Names a cluster that this node founds. */
+  /** Generates the id of a cluster that this node bootstraps. */
   readonly newClusterId: () => string;
 }
 
@@ -79,7 +79,7 @@ export async function readNodeConfig(options: NodeConfigOptions): Promise<NodeCo
   };
 }
 
-/** Services listen on this machine only, unless they are told otherwise: nothing protects them yet. */
+/** Services listen only on loopback by default, because no security is configured yet. */
 function nodeDefaults({ dataDir, stored, roles }: NodeConfigOptions): ConfigLayer {
   return {
     source: 'default',
@@ -88,7 +88,7 @@ function nodeDefaults({ dataDir, stored, roles }: NodeConfigOptions): ConfigLaye
       'cluster.id': stored?.clusterId,
       'metadata.log.dir': path.join(dataDir, 'controller'),
       'log.dir': path.join(dataDir, 'broker'),
-      // Gateways alone may share a directory, and lock none.
+      // Gateway-only nodes may share a directory, and do not lock it.
       ...(roles.some((role) => role !== 'gateway') && { 'sql.state.dir': path.join(dataDir, 'sql') }),
       'barnabas.machine': os.hostname(),
       listeners: `CLIENT://${LOCALHOST}:7700`,
@@ -97,7 +97,7 @@ function nodeDefaults({ dataDir, stored, roles }: NodeConfigOptions): ConfigLaye
   };
 }
 
-/** In Kafka's files `listeners` has those of the controller too, and controller.listener.names says which they are. */
+/** In Kafka's files, `listeners` includes the controller's listeners, which controller.listener.names identifies. */
 function withKafkaListeners(given: Assignments): Assignments {
   const ofControllers = nodeConfig.resolve(given)['controller.listener.names'];
   const listeners = given.get('listeners');
@@ -113,13 +113,13 @@ function withKafkaListeners(given: Assignments): Assignments {
 }
 
 /**
- * Completes what a controller needs: a node that was told of no others is the whole quorum, and the
- * only controller of a new cluster names it. Its port must be known before it listens, since the
- * other roles of the node find it by the list of voters.
+ * Completes a controller's configuration. A node with no configured peers is the whole quorum, and the only controller
+ * of a new cluster generates the cluster id. Its port must be known before it listens, because the node's other roles
+ * find it in the voter list.
  */
 async function asQuorum(given: Assignments, newClusterId: () => string): Promise<Assignments> {
   const assignments = new Map(given);
-  // One that joins others is told by them who votes, and by its disk which cluster it is.
+  // A controller that joins a quorum learns the voters from its peers, and the cluster id from its disk.
   if (given.has('controller.quorum.bootstrap.servers')) return assignments;
   if (!given.has('controller.quorum.voters')) {
     const { 'node.id': id, 'controller.listeners': listeners } = controllerConfig.resolve(given);

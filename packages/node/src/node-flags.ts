@@ -21,7 +21,7 @@ export interface NodeFlags {
   readonly set?: readonly string[];
 }
 
-/** Variables of the command line and of examples/clients, which are no configuration keys. */
+/** Environment variables of the CLI and of examples/clients, which are not configuration keys. */
 const CLIENT_VARIABLES = [
   ...['BARNABAS_BOOTSTRAP', 'BARNABAS_PROFILE', 'BARNABAS_CONNECT_URL', 'BARNABAS_DEBUG'],
   ...['BARNABAS_CA', 'BARNABAS_CERTIFICATE', 'BARNABAS_LOGIN', 'BARNABAS_TOKEN'],
@@ -35,12 +35,14 @@ export function layersOf(
     ...(flags.config === undefined ? [] : [loadYaml(flags.config)]),
     fromEnvironment(environment, [...KNOWN_KEYS, ...overriddenIn(environment)], CLIENT_VARIABLES),
     flagLayer(flags),
-    // Last, so that it wins over the flags that are short for a key.
+    // Applied last, so that it overrides the shorthand flags.
     fromAssignments((flags.set ?? []).map(typedAssignment)),
   ];
 }
 
-/** Flags that are short for a configuration key. A host or a port alone leaves the other at its default. */
+/**
+ * The flags that are shorthand for configuration keys. If only a host or a port is given, the other keeps its default.
+ */
 function flagLayer(flags: NodeFlags): ConfigLayer {
   const listener = (name: string, port: number | undefined, usualPort: number) => {
     if (port === undefined && flags.host === undefined) return undefined;

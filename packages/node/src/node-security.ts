@@ -66,45 +66,45 @@ export interface NodeSecurityOptions {
   readonly metrics: Metrics;
 }
 
-/** Whose listener it is. */
+/** What a listener is used for. */
 export interface ListenerUse {
   readonly role: RoleName;
-  /** Only nodes of the cluster come by it. */
+  /** Only cluster nodes connect to it. */
   readonly isInternal: boolean;
-  /** No node comes by it. */
+  /** Only clients connect to it. */
   readonly isForClients: boolean;
-  /** It serves another protocol than gRPC, over connections that log in. */
+  /** It serves a protocol other than gRPC, which authenticates once per connection. */
   readonly isForConnections?: boolean;
 }
 
-/** What a server needs to know of its listener. */
+/** The security settings that a server needs for its listener. */
 export interface ListenerSecurity {
   readonly protocol: SecurityProtocol;
   readonly tls: ListenerTls | undefined;
   readonly identity: ListenerIdentity;
-  /** How clients log in that do so once for a connection; calls over gRPC are known by `identity`. */
+  /** The mechanisms for per-connection authentication. gRPC calls are authenticated by `identity`. */
   readonly logins: readonly SaslMechanism[];
   readonly connectionAge: ConnectionAge;
   /** Absent where only nodes connect. */
   readonly connectionGate: ConnectionGate | undefined;
-  /** Served beside the role's: logging in, and who may. */
+  /** Authentication and access control services, served in addition to the role's own. */
   readonly services: readonly ServiceRegistration[];
-  /** Puts quotas and access rules in front of a service, where they are in force. */
+  /** Wraps a service with quota and ACL enforcement, if enabled. */
   readonly guard: (service: ServiceRegistration) => ServiceRegistration;
 }
 
-/** The port for Kafka clients, where it has no listener of its own. */
+/** The name of the Kafka port, unless it has a listener name of its own. */
 const KAFKA = 'kafka';
-/** That for PostgreSQL's clients. */
+/** The same for the PostgreSQL port. */
 const POSTGRES = 'postgres';
-/** The port for HTTP as a listener: `listener.name.http.…`. */
+/** The listener name of the HTTP port: `listener.name.http.…`. */
 const HTTP = 'HTTP';
 
-/** Gateways are stateless and many: their clients are spread again each hour. */
+/** Gateways are stateless and numerous, so their clients are redistributed every hour. */
 const GATEWAY_MAX_AGE_MS = 3_600_000;
 
 export class NodeSecurity {
-  /** Of the metadata log, once a role follows it. */
+  /** The users in the metadata log, available once a role follows it. */
   readonly users = new FollowedUsers(systemClock);
   readonly #stores = new Map<string, CertificateStore>();
   readonly #access: AccessControl;
@@ -195,7 +195,7 @@ export class NodeSecurity {
           ? { principalOf: (subject: string) => mapper.principalOf(subject) }
           : {}),
         authenticator: authentication?.authenticator,
-        // Who is let in at a listener for nodes alone may do anything there, so speaking for others too.
+        // A caller admitted on an internal listener has full access, which includes acting on behalf of others.
         isForClients,
         mayForward: (principal) =>
           forwarding.size === 0 ? isInternal || nodes.has(principal) : forwarding.has(principal),
@@ -224,15 +224,16 @@ export class NodeSecurity {
   }
 
   /**
-   * How a gateway treats callers that do not come over gRPC: as the first listener that takes passwords does, or else as
-   * one without credentials. It is closed where listeners ask for certificates, and none takes passwords or tokens.
+   * A gateway's access settings for non-gRPC callers: those of the first listener that accepts passwords, or else of
+   * one that needs no credentials. Access is denied if the listeners require certificates and none accepts passwords or
+   * tokens.
    */
   callerAccess(listeners: readonly Listener[]): CallerAccess {
     const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true };
     const withPasswords = this.#firstWithLogins(listeners);
     const chosen = withPasswords ?? listeners[0];
     if (chosen === undefined) return { refusal: 'the gateway has no listener', secure: () => [] };
-    // Not for the network: the warning about open listeners is not for it.
+    // This listener is not exposed, so it must not trigger the warning about unauthenticated listeners.
     const { services, guard } = this.listener({ ...chosen, host: '127.0.0.1' }, use);
     const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
     const principalOf = this.#certificateLogin(withPasswords);
@@ -257,7 +258,9 @@ export class NodeSecurity {
     return { ...(wantsCertificates && { refusal }), principalOf, secure, require, permits };
   }
 
-  /** How a certificate logs in over HTTP; undefined: it does not, since there is none, or a password must come with it. */
+  /**
+   * Client certificate authentication over HTTP. Undefined if there is no certificate, or a password is also required.
+   */
   #certificateLogin(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
     const own = this.#configOf(HTTP);
     if (!this.options.config['http.ssl.enable'] || own['ssl.client.auth'] === 'none') return undefined;
@@ -273,16 +276,16 @@ export class NodeSecurity {
   }
 
   /**
-   * How a gateway treats clients of Apache Kafka: as a listener of that name does, or else as callers that do not come
-   * over gRPC. `others`: its listeners for gRPC.
+   * A gateway's access settings for Kafka clients: those of the listener with that name, or else those for non-gRPC
+   * callers. `others` are the gateway's gRPC listeners.
    */
   kafkaAccess(listener: NamedAddress, others: readonly Listener[]): Partial<PortAccess> {
     return this.#connectionAccess(listener, others, KAFKA);
   }
 
   /**
-   * The same for PostgreSQL's clients, who prove by SCRAM-SHA-256 or send a password: this is taken for each user, as it is
-   * from callers that do not come over gRPC.
+   * The same for PostgreSQL clients, which use SCRAM-SHA-256 or send a password. A password is accepted for any user,
+   * as it is from other non-gRPC callers.
    */
   postgresAccess(listener: NamedAddress, others: readonly Listener[]): Partial<PortAccess> {
     const access = this.#connectionAccess(listener, others, POSTGRES);
@@ -319,7 +322,7 @@ export class NodeSecurity {
     }
     const isPlaintext = this.#protocolOf(name) === 'PLAINTEXT';
     const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true, isForConnections: true };
-    // The port itself warns that it is open.
+    // The port logs its own warning if it is unauthenticated.
     const { protocol, tls, identity, logins, connectionAge } = this.listener(
       { name, port, host: isPlaintext ? '127.0.0.1' : host },
       use,
@@ -342,7 +345,7 @@ export class NodeSecurity {
     };
   }
 
-  /** For the port for HTTP; undefined: without TLS. */
+  /** The TLS settings of the HTTP port; undefined for plaintext. */
   httpTls(): HttpTls | undefined {
     const { config, logger } = this.options;
     if (!config['http.ssl.enable']) return undefined;
@@ -366,7 +369,7 @@ export class NodeSecurity {
     };
   }
 
-  /** For calls to other nodes at listeners of this name; undefined for plaintext. */
+  /** The TLS settings for calls to other nodes' listeners with this name; undefined for plaintext. */
   callsTo(name: string): ChannelTls | undefined {
     const protocol = this.#protocolOf(name);
     const own = this.#configOf(name);
@@ -379,7 +382,7 @@ export class NodeSecurity {
     };
   }
 
-  /** Adds the credentials of calls to other nodes at listeners of this name. */
+  /** Interceptors that add credentials to calls to other nodes' listeners with this name. */
   credentialsFor(name: string): readonly ClientInterceptor[] {
     if (!this.#protocolOf(name).startsWith('SASL_')) return [];
     const login = loginOf(parseJaas(this.#configOf(name)['sasl.jaas.config'] ?? ''));
@@ -461,8 +464,8 @@ interface Authentication {
   readonly service: ScramService;
   readonly logins: readonly SaslMechanism[];
   /**
-   * Whether a user has a credential for SCRAM-SHA-256. Names that no one has are spread over both answers, so that these do
-   * not tell who there is.
+   * Whether a user has a SCRAM-SHA-256 credential. Unknown names are spread over both results, to prevent user
+   * enumeration.
    */
   readonly usesScram: (user: string) => boolean;
 }
@@ -472,10 +475,10 @@ const SPREAD = randomBytes(32);
 interface AuthenticationOptions {
   readonly name: string;
   readonly own: ListenerConfig;
-  /** Of the metadata log; absent on controllers, which are called by nodes alone. */
+  /** The users in the metadata log. Absent on controllers, which only other nodes call. */
   readonly users: ScramDirectory | undefined;
   readonly isForConnections: boolean;
-  /** Of calls. */
+  /** Reports the result of authenticating a call. */
   readonly onChecked: (isTaken: boolean, user?: string) => void;
 }
 
@@ -500,7 +503,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
       throw refused(name, 'PLAIN', 'it has no users: set sasl.jaas.config or barnabas.sasl.plain.users');
     }
     mechanisms.push(new PlainMechanism(configured, users));
-    // Logins of connections are counted as they end.
+    // Connection authentications are counted when they complete.
     const passwords = new CredentialsAuthenticator(mechanisms);
     logins.push(plainLogin((value) => passwords.authenticate(`Basic ${value}`)));
   }
@@ -518,7 +521,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
   return { authenticator, service, logins, usesScram };
 }
 
-/** Browsers send passwords as PLAIN does. Where only SCRAM is enabled, users of the metadata log alone may come in so. */
+/** Browsers send passwords as PLAIN does. If only SCRAM is enabled, only users in the metadata log may use this. */
 function withBasic(own: ListenerConfig): ListenerConfig {
   const enabled = own['sasl.enabled.mechanisms'];
   if (enabled.includes('PLAIN') || !SCRAM_MECHANISMS.some((mechanism) => enabled.includes(mechanism))) return own;

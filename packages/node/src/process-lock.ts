@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 export interface LockOwner {
   readonly pid: number;
-  /** Clock ticks since boot, where the system tells (Linux); else null. */
+  /** Clock ticks since boot if the OS provides them (Linux); otherwise null. */
   readonly startTime: string | null;
 }
 
@@ -36,7 +36,7 @@ export function lockDirectory(directory: string): ProcessLock {
   const draft = `${file}.${process.pid}`;
   writeFileSync(draft, JSON.stringify(own));
   try {
-    // A link is made with its content or not at all, and fails if the name is taken.
+    // A hard link creates the file atomically with its content, and fails if the name exists.
     for (let attempt = 0; ; attempt++) {
       if (tryLink(draft, file)) break;
       const owner = readOwner(file);
@@ -56,7 +56,7 @@ export function lockDirectory(directory: string): ProcessLock {
 
 const POLL_MS = 50;
 
-/** The same, but waits for up to `waitMs` until another process has ended. */
+/** Like lockDirectory, but waits up to `waitMs` for the current owner to exit. */
 export async function lockWhenFree(directory: string, waitMs: number): Promise<ProcessLock> {
   const deadline = performance.now() + waitMs;
   for (;;) {
@@ -69,7 +69,7 @@ export async function lockWhenFree(directory: string, waitMs: number): Promise<P
   }
 }
 
-/** The process that has a directory open; undefined if none has. Changes nothing. */
+/** The process that holds a directory's lock, if any. Has no side effects. */
 export function ownerOf(directory: string): LockOwner | undefined {
   const owner = readOwner(path.join(directory, '.lock'));
   return owner !== undefined && isRunning(owner) ? owner : undefined;
@@ -94,7 +94,7 @@ function readOwner(file: string): LockOwner | undefined {
   }
 }
 
-/** Moves the stale file aside before it is removed, so that of two who try, only one takes it. */
+/** Renames the stale file before removing it, so that only one of two competing processes succeeds. */
 function removeStale(file: string, draft: string): void {
   try {
     renameSync(file, `${draft}.stale`);
@@ -108,11 +108,11 @@ function isRunning(owner: LockOwner): boolean {
   try {
     process.kill(owner.pid, 0);
   } catch (error) {
-    // EPERM: it runs, as another user.
+    // EPERM means that the process is running as another user.
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
   }
   const stat = statOf(owner.pid);
-  // A zombie runs no more; only its parent has not looked yet.
+  // A zombie has exited, but its parent has not reaped it yet.
   if (stat?.state === 'Z' || stat?.state === 'X') return false;
   return owner.startTime === null || stat?.startTime === owner.startTime;
 }

@@ -5,12 +5,12 @@
 import type { Clock, Logger } from '@barnabas/common';
 
 const SILENT_MS = 60_000;
-/** Names come from clients: of a flood of new ones only the first are logged. */
+/** Names are supplied by clients, so only the first of a flood of new names are logged. */
 const MAX_TOLD = 100;
 const MAX_LENGTH = 100;
 
 export class RefusalLog {
-  /** When each was told last, in monotonic milliseconds. */
+  /** When each client was last logged, in monotonic milliseconds. */
   readonly #told = new Map<string, number>();
 
   constructor(
@@ -18,7 +18,7 @@ export class RefusalLog {
     private readonly clock: Clock,
   ) {}
 
-  /** `user`: as the client calls itself; undefined if it has said nothing that can be read. */
+  /** `user` is the name that the client claims; undefined if none could be parsed. */
   login(listener: string, user: string | undefined): void {
     const name = user?.slice(0, MAX_LENGTH);
     if (!this.#isDue(`login ${listener} ${name}`)) return;

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 
 const NAME = 'reserved-room';
 const MOST_BYTES = 8 * 1024 * 1024;
-/** Of the disk: small ones keep less. */
+/** The largest fraction of the disk to reserve, so that small disks reserve less. */
 const SHARE = 1 / 12;
-/** Times its size must be free when it is made. */
+/** The file is created only if this multiple of its size is free. */
 const PLENTY = 4;
 
 interface Room {
@@ -20,7 +20,7 @@ interface Room {
   readonly usableBytes: number;
 }
 
-/** Before anything in the directories is opened. Returns the directories that got room. */
+/** Call before opening anything in the directories. Returns those in which space was released. */
 export function releaseRoom(directories: readonly string[]): readonly string[] {
   return directories.filter((directory) => {
     const room = roomOf(directory);
@@ -30,7 +30,7 @@ export function releaseRoom(directories: readonly string[]): readonly string[] {
   });
 }
 
-/** Where there is plenty. A disk that refuses does without. */
+/** Reserves space on disks that have plenty. A disk on which this fails has no reserve. */
 export async function reserveRoom(directories: readonly string[]): Promise<void> {
   for (const directory of directories) {
     const room = roomOf(directory);
@@ -44,7 +44,7 @@ export async function reserveRoom(directories: readonly string[]): Promise<void>
   }
 }
 
-/** Undefined where there is no such directory yet. */
+/** Undefined if the directory does not exist yet. */
 function roomOf(directory: string): Room | undefined {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory);

@@ -24,11 +24,11 @@ import type { RoleName } from './role-set.js';
 /** Where a role listens, and how. */
 export interface ListenerSetup extends Address {
   readonly name?: string;
-  /** Which services it carries; all of the role's by default. */
+  /** Selects the services for this listener. Default: all of the role's services. */
   readonly carries?: (service: ServiceRegistration) => boolean;
-  /** Puts access rules in front of a service. */
+  /** Wraps a service with ACL enforcement. */
   readonly guard?: (service: ServiceRegistration) => ServiceRegistration;
-  /** Served here beside the role's own. */
+  /** Services to serve in addition to the role's own. */
   readonly services?: readonly ServiceRegistration[];
   readonly options?: Pick<ServeOptions, 'tls' | 'identity' | 'connectionAge' | 'connectionGate' | 'limits'>;
 }
@@ -38,17 +38,20 @@ interface BoundServer {
   readonly services: readonly ServiceRegistration[];
 }
 
-/** A role that is not made yet. */
+/** A role that has not been created yet. */
 export interface RoleSetup {
   readonly name: RoleName;
-  /** One server each; the role is told of the first, and of all by their names. None where other processes serve it. */
+  /**
+   * One server per listener. The role is given the first, and all of them by name. Empty if other processes serve the
+   * role.
+   */
   readonly listen: readonly ListenerSetup[];
-  /** Where they do; undefined until they have begun. */
+  /** The address at which other processes serve the role; undefined until they have started. */
   readonly elsewhere?: () => Address | undefined;
   /** How a user chooses another port: a flag or a configuration key. */
   readonly portSetting: string;
   readonly create: () => Role | Promise<Role>;
-  /** Under which addresses co-located roles know this one, besides the one it is bound to. */
+  /** The addresses by which co-located roles know this one, in addition to its bound address. */
   readonly aliases: readonly string[];
 }
 
@@ -80,7 +83,7 @@ export class RoleRunner {
 
   constructor(options: RoleRunnerOptions) {
     this.#options = options;
-    // Without this, a caller that does not wait for faults would end by an unhandled rejection.
+    // Prevents an unhandled rejection if the caller does not await faults.
     this.#failed.promise.catch(() => {});
   }
 
@@ -95,8 +98,8 @@ export class RoleRunner {
   }
 
   /**
-   * Binds every role, then starts each. Stops everything if one of them fails, a fault comes meanwhile,
-   * or `signal` is aborted: a role may wait for others for as long as it takes.
+   * Binds every role, then starts each. Stops everything if a role fails to start, a fault occurs, or `signal` is
+   * aborted. The signal is needed because a role may wait indefinitely for others.
    */
   async start(signal?: AbortSignal): Promise<void> {
     const aborted = abortion(signal);
@@ -113,7 +116,7 @@ export class RoleRunner {
     }
   }
 
-  /** The node is to stop soon: whoever looks at its health sends new clients elsewhere. It takes them until then. */
+  /** Fails health checks ahead of a shutdown, so that new clients go elsewhere. The node still accepts clients. */
   drain(): void {
     this.#isDraining = true;
     for (const bound of this.#roles) setNodeServing(bound, false);
@@ -130,7 +133,7 @@ export class RoleRunner {
     return this.#ready.promise;
   }
 
-  /** Which roles are not ready yet, or no more; undefined while all do. */
+  /** The roles that are currently not ready; undefined if all are. */
   get notReady(): string | undefined {
     if (this.#stopping !== undefined || this.#isDraining) return 'stopping';
     return this.#serving.size === this.#options.setups.length ? undefined : 'starting';
@@ -158,7 +161,7 @@ export class RoleRunner {
     const listeners: Listener[] = [];
     for (const listen of setup.listen) {
       try {
-        // A host that is left open means every interface; '::' takes IPv4 as well.
+        // An empty host means every interface. '::' also accepts IPv4.
         const host = listen.host === '' ? '::' : listen.host;
         const own = role.services.filter(listen.carries ?? (() => true));
         const services = [...own, ...(listen.services ?? [])].map(listen.guard ?? ((service) => service));
@@ -198,8 +201,8 @@ export class RoleRunner {
           bound,
           async () => void (await Promise.all(bound.servers.map(({ server }) => server.stop(left())))),
         );
-      // Nobody comes to a gateway that has drained. Its clients are told to connect again first, so that their next calls go
-      // to another, in place of being refused here.
+      // A drained gateway receives no new connections. Ask its clients to reconnect first, so that their next calls go
+      // to another gateway instead of being rejected here.
       const early = this.#isDraining && bound.role.name === 'gateway' ? stopServers() : undefined;
       await this.#attempt('A role could not be stopped in good order', bound, () => bound.role.stop(left()));
       await (early ?? stopServers());
@@ -207,7 +210,7 @@ export class RoleRunner {
     }
   }
 
-  /** One role that fails to stop must not keep the others from it. */
+  /** A role that fails to stop must not prevent the others from stopping. */
   async #attempt(message: string, { role }: BoundRole, work: () => Promise<void>): Promise<void> {
     try {
       await work();

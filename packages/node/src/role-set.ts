@@ -4,7 +4,7 @@ import { UsageError } from '@barnabas/common/exit';
 export const ROLES = ['controller', 'broker', 'gateway'] as const;
 export type RoleName = (typeof ROLES)[number];
 
-/** Which roles were asked for; all of them if none was. */
+/** The requested roles, or all roles if none was requested. */
 export function chooseRoles(asked: readonly string[]): readonly RoleName[] {
   const names = asked.flatMap((text) => text.split(',')).map((name) => name.trim());
   for (const name of names) {

@@ -10,9 +10,9 @@
 export const THREAD_POOL_SIZE = '16';
 
 /**
- * V8 collects the whole heap when it has grown by this much since the last time. By itself V8 chooses a few
- * per cent for a process that makes little garbage in its heap; but it also counts buffers, and a node that passes
- * on records makes hundreds of MiB of them a second: it would collect twenty times a second, for three times the CPU.
- * The limit stays under the halfway to `--max-old-space-size`, whatever this says.
+ * V8 runs a full collection when the heap has grown by this much since the last one. By default it picks a few percent
+ * for a process that creates little heap garbage. But it also counts buffers, and a node that forwards records
+ * allocates hundreds of MiB of them per second: it would collect twenty times a second and use three times the CPU.
+ * Regardless of this flag, V8 keeps the limit below the halfway point to `--max-old-space-size`.
  */
 export const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';

@@ -4,21 +4,21 @@ import { systemTimers } from '@barnabas/common/node';
 import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';
 import type { RunningNode } from './start-node.js';
 
-/** After a fault the other roles get this long at most: what is broken may never answer. */
+/** The longest grace period for the other roles after a fault, since the failed component may never respond. */
 const GRACE_AFTER_FAULT_MS = 5_000;
 
 export interface ServeOptions {
-  /** Resolves with the milliseconds that the stop may take. */
+  /** Resolves with the number of milliseconds that the shutdown may take. */
   readonly stopRequested: Promise<number>;
-  /** How long a stop may take at most. */
+  /** The longest that a shutdown may take. */
   readonly graceMs: number;
-  /** How much of it the node serves on, no longer ready. Default: not at all. */
+  /** The part of that time in which the node reports "not ready" but still serves. Default: 0. */
   readonly drainMs?: number;
   readonly logger: Logger;
   readonly timers?: Timers;
 }
 
-/** Until the node is told to stop, or fails. Returns the exit code. */
+/** Serves until a stop request or a fault. Returns the exit status. */
 export async function serveUntil(
   node: Pick<RunningNode, 'stop' | 'drain' | 'failed'>,
   { stopRequested, graceMs, drainMs = 0, logger, timers = systemTimers }: ServeOptions,
@@ -39,7 +39,10 @@ export async function serveUntil(
   }
 }
 
-/** An uncaught error is a fault: it is logged, and the process ends before it does more harm. Returns the undo. */
+/**
+ * Treats an uncaught error as a fault: logs it and exits before more harm is done. Returns a function that removes the
+ * handlers.
+ */
 export function endOnUnhandledErrors(logger: Logger): () => void {
   const onError = (error: unknown) => {
     logger.error('An unhandled error; the process ends', { action: 'report it with this line', error });

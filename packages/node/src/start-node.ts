@@ -56,63 +56,63 @@ import type { RoleName } from './role-set.js';
 export type FollowedMetadata = Parameters<NonNullable<GatewayOptions['onMetadata']>>[0];
 
 export interface NodeOptions {
-  /** All three unless told otherwise. */
+  /** Default: all three roles. */
   readonly roles?: readonly RoleName[];
   readonly dataDir: string;
-  /** Values by key, which win over everything in `layers`. */
+  /** Configuration values that override everything in `layers`. */
   readonly config?: Readonly<Record<string, unknown>>;
   /** File, environment and flags. */
   readonly layers?: readonly ConfigLayer[];
   readonly logger: Logger;
-  /** What GET /metrics shows; the process's own metrics are in it unless another is given. */
+  /** The registry that GET /metrics exposes. The default one includes the process metrics. */
   readonly metrics?: Metrics & MetricsPage;
   /** Called with the metadata that a broker or gateway of the node follows, before it serves. */
   readonly onMetadata?: (source: FollowedMetadata) => void;
-  /** Told what the node's configuration and its cluster say of it. */
+  /** Receives the log levels from the node's configuration and from the cluster. */
   readonly logLevel?: NodeLogLevel;
-  /** Aborted: a start that is under way ends, with everything that it has begun. Does nothing once the node serves. */
+  /** Aborting cancels a start in progress and stops everything already started. No effect once the node is serving. */
   readonly signal?: AbortSignal;
-  /** One of several brokers of a machine: the node that started it has the data directory, and serves HTTP. */
+  /** This is one of several brokers on a machine. The parent node locks the data directory and serves HTTP. */
   readonly isOneOfSeveral?: boolean;
-  /** What a gateway serves beside the log. Default: all of edges.ts. */
+  /** The edges that a gateway serves. Default: all those in edges.ts. */
   readonly edges?: readonly EdgeDefinition[];
 }
 
 export interface RunningNode {
   readonly nodeId: number;
-  /** Undefined for a node that was not told: its controllers know. */
+  /** Undefined if the node was not given one. Its controllers know the id. */
   readonly clusterId: string | undefined;
   readonly dataDir: string;
   /** Where each role's gRPC server listens. */
   readonly addresses: ReadonlyMap<RoleName, Address>;
-  /** Where the node serves HTTP; undefined if nothing asked for it and its usual port was taken. */
+  /** The HTTP address. Undefined if none was configured and the default port was in use. */
   readonly http: Address | undefined;
-  /** Whether it does so by TLS. */
+  /** Whether HTTP is served over TLS. */
   readonly isHttpSecure: boolean;
   /** Whether a gateway serves the console there. */
   readonly hasConsole: boolean;
-  /** Where a gateway serves PostgreSQL's clients; undefined where it does not. */
+  /** The address of the gateway's PostgreSQL listener, if it has one. */
   readonly postgres: Address | undefined;
-  /** Where clients begin: the gateway, or the broker if there is none; undefined for a controller alone. */
+  /** The bootstrap address for clients: the gateway, or else the broker. Undefined on a controller-only node. */
   readonly bootstrap: string | undefined;
-  /** Whether all databases are encrypted with the node's current key, or it has none. Throws why one cannot be. */
+  /** Whether all databases use the node's current key, or it has no key. Throws if re-encryption has failed. */
   readonly isRenewed: boolean;
-  /** The processes of its brokers that serve now; empty for a node that runs its broker itself. */
+  /** The broker processes that are currently serving. Empty if the node runs its broker in-process. */
   readonly brokers: readonly RunningBroker[];
   /** Resolves when all roles are ready: another node may then be stopped. */
   readonly ready: Promise<void>;
   /** Rejects with the first fault of a role, after which the node must be stopped. Never resolves. */
   readonly failed: Promise<never>;
-  /** Says that the node is not ready any more. It serves until it is stopped. */
+  /** Marks the node as not ready. It keeps serving until it is stopped. */
   drain(): void;
-  /** Stops everything within `graceMs` and gives the data directory free. */
+  /** Stops everything within `graceMs` and releases the data directory. */
   stop(graceMs: number): Promise<void>;
 }
 
-/** Resolves when every role serves. */
+/** Starts a node. Resolves when every role is serving. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const roles = ROLES.filter((role) => (options.roles ?? ROLES).includes(role));
-  // A gateway keeps nothing, so any number of them may be started in one place.
+  // Gateways are stateless, so any number can be started in one directory.
   const keepsData = roles.some((role) => role !== 'gateway') && options.isOneOfSeveral !== true;
   const directory = keepsData ? openDataDirectory(options.dataDir) : undefined;
   try {
@@ -160,7 +160,7 @@ async function startRoles(
       directories: released,
     });
   }
-  // One file may serve a whole cluster: a gateway, which stores nothing, need not have the keys that it names.
+  // One file may configure a whole cluster. A gateway stores nothing, so it does not need the encryption keys.
   const storesNothing = roles.every((role) => role === 'gateway');
   const encryption = new NodeEncryption(storesNothing ? null : config.node['encryption.keys.location']);
   const local = new LocalNetwork();
@@ -195,7 +195,7 @@ async function startRoles(
     const connector = connectorTo(interBrokerListener(config));
     const controllers = connectorTo(controllerListener(config));
     const httpTls = security.httpTls();
-    // Brokers in processes of their own have a port each.
+    // Brokers that run as child processes each have their own port.
     if (brokers === undefined) {
       kafka = KafkaPort.of({
         config,
@@ -245,7 +245,7 @@ async function startRoles(
   });
   const { addresses, ready } = runner;
   const failed = Promise.race([runner.failed, ...(kafka === undefined ? [] : [kafka.failed])]);
-  // Without this, a caller that does not wait for faults would end by an unhandled rejection.
+  // Prevents an unhandled rejection if the caller does not await faults.
   failed.catch(() => {});
   const front = addresses.get('gateway') ?? addresses.get('broker');
   const httpPort = made.gateway?.httpPort ?? http?.port;
@@ -282,7 +282,7 @@ async function startRoles(
   };
 }
 
-/** Those that the configuration has on. */
+/** Loads the edges that the configuration enables. */
 async function loadEdges(
   edges: readonly EdgeDefinition[],
   { gateway, given }: NodeConfig,
@@ -304,7 +304,7 @@ function tracerOf({ node }: NodeConfig, roles: readonly RoleName[], logger: Logg
   return new OtlpTracer({ endpoint, serviceName, sampleRatio: node['barnabas.tracing.sample.ratio'], logger });
 }
 
-/** Brokers in processes of their own look after theirs. */
+/** Brokers that run as child processes manage their own directories. */
 function directoriesOf({ broker, controller }: NodeConfig, runsBroker: boolean): readonly DiskDirectory[] {
   const directories: DiskDirectory[] = [];
   const disks = broker === undefined || !runsBroker ? [] : logDirectories(broker);
@@ -313,7 +313,10 @@ function directoriesOf({ broker, controller }: NodeConfig, runsBroker: boolean):
   return directories;
 }
 
-/** For a process without a gateway, which serves HTTP itself. Several nodes of a machine need no ports of their own for it. */
+/**
+ * Serves HTTP in a process without a gateway (a gateway serves it itself). Nodes that share a machine need not each
+ * configure an HTTP port.
+ */
 async function serveHttp(
   { node, given }: NodeConfig,
   roles: readonly RoleName[],
@@ -333,7 +336,7 @@ async function serveHttp(
   }
 }
 
-/** By which other brokers reach brokers. */
+/** The name of the listener for traffic between brokers. */
 function interBrokerListener({ node, given }: NodeConfig): string {
   const listeners = given.get('listeners');
   const all = listeners === undefined ? [] : brokerConfig.parseValue('listeners', listeners.value);
@@ -341,7 +344,7 @@ function interBrokerListener({ node, given }: NodeConfig): string {
   return node['inter.broker.listener.name'] ?? (names.includes('INTERNAL') ? 'INTERNAL' : (names[0] ?? 'CLIENT'));
 }
 
-/** By which controllers are reached. */
+/** The name of the listener on which controllers are contacted. */
 function controllerListener({ node, controller }: NodeConfig): string {
   return node['controller.listener.names'][0] ?? controller?.['controller.listeners'][0]?.name ?? 'CONTROLLER';
 }
@@ -349,8 +352,8 @@ function controllerListener({ node, controller }: NodeConfig): string {
 const INTERNAL_SERVICES = 'barnabas.internal.';
 
 /**
- * Of several listeners, only one carries what nodes say to each other. It is for nodes alone if it is called so, or
- * named in inter.broker.listener.name; the first of others serves clients too, under access rules and quotas.
+ * Only one of several listeners carries inter-node traffic. It is reserved for nodes if its name says so or it is named
+ * in inter.broker.listener.name. Otherwise the first listener also serves clients, subject to ACLs and quotas.
  */
 function secured(listeners: readonly Listener[], role: RoleName, parts: NodeParts): readonly ListenerSetup[] {
   const internal = interBrokerListener(parts.config);
@@ -381,29 +384,29 @@ interface NodeParts {
   readonly config: NodeConfig;
   readonly environment: Environment;
   readonly metricsPage: MetricsPage;
-  /** To brokers. */
+  /** Connects to brokers. */
   readonly connector: Connector;
-  /** To controllers. */
+  /** Connects to controllers. */
   readonly controllers: Connector;
   readonly security: NodeSecurity;
   readonly httpTls: HttpTls | undefined;
   readonly encryption: NodeEncryption;
   readonly onMetadata: (source: FollowedMetadata) => void;
   readonly made: MadeRoles;
-  /** Undefined where the broker runs in this process. */
+  /** Undefined if the broker runs in this process. */
   readonly brokers: MachineBrokers | undefined;
-  /** Where the node serves clients of Apache Kafka, if it does. */
+  /** The node's Kafka listener, if it has one. */
   readonly kafka: KafkaPort | undefined;
   readonly edges: readonly MakeEdge[];
 }
 
-/** What there is, once it is made, and becomes of it. */
+/** The roles created so far, and their state. */
 interface MadeRoles {
   gateway?: Gateway;
   broker?: Role;
-  /** That a role of the node follows. */
+  /** The metadata that one of the node's roles follows. */
   metadata?: FollowedMetadata;
-  /** The node is to stop soon. */
+  /** The node is about to shut down. */
   isDraining?: boolean;
 }
 
@@ -467,11 +470,11 @@ function brokerSetup(parts: NodeParts): RoleSetup {
   };
 }
 
-/** Most brokers mirror no Kafka cluster: its code is loaded with the first link to one. */
+/** Most brokers mirror no Kafka cluster, so this code is loaded when the first such link is created. */
 const kafkaLink: typeof KafkaSource.kafkaLink = (options) =>
   (require('@barnabas/kafka-source') as typeof KafkaSource).kafkaLink(options);
 
-/** They listen themselves, and roles of this process call them as those of any other node do. */
+/** Broker processes bind their own ports, and this process's roles call them like remote brokers. */
 function brokersSetup(brokers: MachineBrokers): RoleSetup {
   const elsewhere = () => brokers.running[0]?.address;
   return { name: 'broker', listen: [], elsewhere, portSetting: '--broker-port', create: () => brokers, aliases: [] };
@@ -515,7 +518,7 @@ function gatewaySetup(parts: NodeParts): RoleSetup {
   };
 }
 
-/** "Every interface" is no address to connect to; this machine's own is. */
+/** A client cannot connect to a wildcard address, so use the local address instead. */
 function reachable({ host, port }: Address): Address {
   return { host: host === '' || host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host, port };
 }

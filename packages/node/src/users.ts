@@ -28,7 +28,7 @@ export class FollowedUsers implements ScramDirectory {
   /** The newest metadata; undefined before a role follows any. */
   readonly image = (): MetadataSource['image'] | undefined => this.#source?.image;
 
-  /** Throws BROKER_NOT_AVAILABLE while this node does not know its cluster: a user may well be there. */
+  /** Throws BROKER_NOT_AVAILABLE until this node has cluster metadata, because the user may well exist. */
   credentialsOf(user: string): readonly ScramCredential[] {
     const { credentials, token } = this.#user(user);
     return token !== undefined && token.expiresAt <= this.clock.now() ? [] : credentials;

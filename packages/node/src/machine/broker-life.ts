@@ -12,11 +12,11 @@ import { startNode } from '../start-node.js';
 import { fromPlainLayer } from './messages.js';
 import type { BrokerNews, BrokerOrder } from './messages.js';
 
-/** For a signal that did not come through the node. */
+/** The grace period for a signal that did not come through the parent node. */
 const GRACE_MS = 30_000;
-/** The node was killed, and perhaps a controller with it, for which the broker would wait in vain. */
+/** The parent was killed, possibly with a controller that the broker would then wait for in vain. */
 const GRACE_OF_ORPHANS_MS = 2_000;
-/** Everything is closed when the broker is done. Should something still hold the process, it ends all the same. */
+/** Everything is closed once the broker has stopped. The process exits even if a handle remains open. */
 const LINGER_MS = 2_000;
 
 type StartOrder = BrokerOrder & { readonly order: 'start' };
@@ -75,14 +75,14 @@ async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested
   }
 }
 
-/** Where the node was killed and started again at once, its earlier brokers may still be stopping. */
+/** If the node was killed and restarted immediately, its previous brokers may still be shutting down. */
 function lockBroker(dataDir: string, nodeId: number): Promise<ProcessLock> {
   const directory = path.join(dataDir, 'meta', `broker-${nodeId}`);
   mkdirSync(directory, { recursive: true });
   return lockWhenFree(directory, 2 * GRACE_OF_ORPHANS_MS);
 }
 
-/** Resolves when the message is on its way, or nobody is there to read it. */
+/** Resolves when the message has been sent, or the channel is closed. */
 function tell(news: BrokerNews): Promise<void> {
   return new Promise((resolve) => {
     if (process.connected) process.send?.(news, undefined, undefined, () => resolve());

@@ -18,35 +18,35 @@ import { THREAD_POOL_SIZE } from '../runtime-tuning.js';
 import type { BrokerNews, BrokerOrder } from './messages.js';
 
 export interface ProcessEnd {
-  /** Why, in words. */
+  /** A human-readable reason. */
   readonly reason: string;
   readonly code: string | undefined;
 }
 
 export interface BrokerProcess {
   readonly pid: number | undefined;
-  /** Resolves when the broker serves; never if it ends before. */
+  /** Resolves when the broker is serving. Stays pending if it exits first. */
   readonly serves: Promise<Address>;
-  /** Resolves when another broker may be stopped; never if this one ends before. */
+  /** Resolves when it is safe to stop another broker. Stays pending if this one exits first. */
   readonly ready: Promise<void>;
   readonly ended: Promise<ProcessEnd>;
-  /** Its metrics; undefined if it does not answer. */
+  /** The broker's metrics; undefined if it does not respond. */
   metrics(): Promise<string | undefined>;
-  /** Whether the process still answers. */
+  /** Whether the process is still responsive. */
   answers(): Promise<boolean>;
-  /** Ends it at once. */
+  /** Kills the process immediately. */
   kill(): void;
-  /** Resolves when the process has ended, in good order if it can do so within `graceMs`. */
+  /** Resolves when the process has exited, gracefully if it can do so within `graceMs`. */
   stop(graceMs: number): Promise<void>;
 }
 
-/** A process that has been told to stop has this much longer than its grace before it is killed. */
+/** How long after its grace period a stopping process is killed. */
 const KILL_AFTER_GRACE_MS = 5_000;
 const ANSWER_TIMEOUT_MS = 5_000;
 const MiB = 1024 * 1024;
 const LEAST_HEAP_BYTES = 256 * MiB;
 
-/** Sources and compiled files stand equally deep, and only the latter can be run. */
+/** src/ and dist/ are at the same depth, and only the compiled files can be run. */
 const PROGRAM = path.join(__dirname, '..', '..', 'dist', 'machine', 'broker-main.js');
 
 /** `count`: how many brokers share the machine's memory. */
@@ -63,7 +63,7 @@ export function startBrokerProcess(order: BrokerOrder & { readonly order: 'start
   return broker;
 }
 
-/** Together the heaps may take half of the memory, unless the operator has given each a size. */
+/** Limits the heaps to half of the memory in total, unless the operator has set a heap size. */
 function heapOptions(count: number): readonly string[] {
   const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
   if (/--max[-_]old[-_]space[-_]size/.test(given)) return [];
@@ -72,7 +72,7 @@ function heapOptions(count: number): readonly string[] {
   return [`--max-old-space-size=${Math.floor(bytes / MiB)}`];
 }
 
-/** Several processes write to one standard error: what comes from each is cut between lines. */
+/** Several processes share one standard error, so the output of each is forwarded in whole lines. */
 function wholeLines(): Transform {
   let rest = Buffer.alloc(0);
   return new Transform({
@@ -97,7 +97,7 @@ class SpawnedBroker implements BrokerProcess {
 
   constructor(private readonly child: ChildProcess) {
     child.on('message', (message) => this.#hear(message as BrokerNews));
-    // A message to a process that is gone is no event of its own: its end is.
+    // Ignore errors from sending to a dead process. Its exit is handled instead.
     child.on('error', () => {});
     const exited = once(child, 'exit').then(([code, signal]: (number | string | null)[]) => {
       return {
@@ -106,7 +106,7 @@ class SpawnedBroker implements BrokerProcess {
       };
     });
     const notSpawned = once(child, 'error').then(([error]: Error[]) => {
-      // Another error than that of the start comes while the process runs, and is followed by its end.
+      // Any error other than a spawn failure occurs while the process runs, and is followed by its exit.
       return child.pid === undefined ? { reason: `could not be started: ${error?.message}`, code: undefined } : exited;
     });
     this.ended = Promise.race([exited, notSpawned]).then((end) => {

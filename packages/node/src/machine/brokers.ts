@@ -17,7 +17,7 @@ import type { MachineBroker } from './plan.js';
 
 const PAUSES = { minMs: 500, maxMs: 30_000 };
 const LOOK_MS = 10_000;
-/** As the liveness probe of Kubernetes gives the node. */
+/** The same tolerance that the Kubernetes liveness probe gives the node. */
 const SILENT_MS = 60_000;
 
 export interface MachineBrokersOptions {
@@ -26,7 +26,7 @@ export interface MachineBrokersOptions {
   readonly environment: Pick<Environment, 'clock' | 'timers' | 'random' | 'logger'>;
 }
 
-/** One that runs, as the node shows it. */
+/** A running broker, as the node reports it. */
 export interface RunningBroker {
   readonly id: number;
   readonly pid: number | undefined;
@@ -39,7 +39,7 @@ interface Kept {
   readonly firstServes: Deferred<void>;
   readonly firstReady: Deferred<void>;
   process?: BrokerProcess | undefined;
-  /** Of the present process, while it serves. */
+  /** The address of the current process, while it is serving. */
   address?: Address | undefined;
   isReady: boolean;
 }
@@ -68,7 +68,7 @@ export class MachineBrokers implements Role {
     return this.#failed.promise;
   }
 
-  /** Rejects with what a broker said that cannot start. */
+  /** Rejects with the error of a broker that cannot start. */
   async start(): Promise<void> {
     this.#running = Promise.all(this.#kept.map((kept) => this.#keep(kept)));
     await Promise.all(this.#kept.map(({ firstServes }) => firstServes.promise));
@@ -85,7 +85,7 @@ export class MachineBrokers implements Role {
     await this.#running;
   }
 
-  /** Those that serve now. */
+  /** The brokers that are currently serving. */
   get running(): readonly RunningBroker[] {
     return this.#kept.flatMap(({ broker: { id }, process, address }) =>
       address === undefined ? [] : [{ id, pid: process?.pid, address }],
@@ -99,7 +99,7 @@ export class MachineBrokers implements Role {
     return `${missing.length === 1 ? 'broker' : 'brokers'} ${missing.join(', ')} not ready`;
   }
 
-  /** The node's own page with those of its brokers. */
+  /** Merges the node's own metrics with those of its brokers. */
   pageWith(own: MetricsPage): MetricsPage {
     return {
       contentType: own.contentType,
@@ -134,7 +134,7 @@ export class MachineBrokers implements Role {
     }
   }
 
-  /** Until the process has ended. */
+  /** Runs the broker until its process exits. */
   async #runOnce(kept: Kept) {
     const process = this.options.startProcess(kept.broker);
     kept.process = process;
@@ -157,7 +157,7 @@ export class MachineBrokers implements Role {
     return { end, hasServed };
   }
 
-  /** Ends the process once it has been silent for too long: it would keep its partitions, and serve no one. */
+  /** Kills a process that stays unresponsive, since it would keep its partitions without serving them. */
   #watch(kept: Kept, process: BrokerProcess, answeredMs: number): void {
     const { clock, timers, logger } = this.options.environment;
     const look = async (): Promise<void> => {
@@ -175,7 +175,7 @@ export class MachineBrokers implements Role {
     void process.ended.then(() => timer.cancel());
   }
 
-  /** Until the time is over, or the brokers are to stop. */
+  /** Waits for `ms`, or until shutdown begins. */
   async #pause(ms: number): Promise<void> {
     const over = deferred<void>();
     const timer = this.options.environment.timers.after(ms, () => over.resolve());

@@ -2,7 +2,7 @@
 import type { Address, ConfigLayer, ConfigSource } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
 
-/** To the process of a broker. */
+/** A message from the node to a broker process. */
 export type BrokerOrder =
   | {
       readonly order: 'start';
@@ -15,18 +15,18 @@ export type BrokerOrder =
   | { readonly order: 'answer'; readonly request: number }
   | { readonly order: 'stop'; readonly graceMs: number };
 
-/** From it. */
+/** A message from a broker process to the node. */
 export type BrokerNews =
   | { readonly news: 'serves'; readonly address: Address }
-  /** Another may be stopped now. */
+  /** It is now safe to stop another broker. */
   | { readonly news: 'ready' }
   | { readonly news: 'metrics'; readonly request: number; readonly page: string }
-  /** It does not hang. */
+  /** The reply to a liveness check. */
   | { readonly news: 'answer'; readonly request: number }
-  /** It ends by this. */
+  /** The broker is exiting with this error. */
   | { readonly news: 'failed'; readonly message: string; readonly code: string | undefined };
 
-/** A layer of configuration without the function that says where a key stands. */
+/** A configuration layer without the function that reports where a key was set. */
 export interface PlainLayer {
   readonly source: ConfigSource;
   readonly values: Readonly<Record<string, unknown>>;

@@ -1,6 +1,6 @@
 /** Merges the metrics of several processes into one page in the Prometheus text format. Pure. */
 
-/** Each metric stands in one place with all its samples, as the format asks. Pages tell their samples apart by labels. */
+/** Groups all samples of a metric together, as the format requires. Labels distinguish the samples of each page. */
 export function mergePages(pages: readonly string[]): string {
   const metrics = new Map<string, { readonly head: string[]; readonly samples: string[] }>();
   for (const page of pages) {

@@ -15,21 +15,21 @@ import type { KafkaConfig } from './plan.js';
 
 export interface MachineOptions {
   readonly config: NodeConfig;
-  /** What the configuration was read from. */
+  /** The layers from which the configuration was read. */
   readonly layers: readonly ConfigLayer[];
   readonly dataDir: string;
   readonly logLevel: LogLevel;
   readonly environment: Environment;
 }
 
-/** Undefined for a node that runs its broker itself, or has none. */
+/** Undefined if the node runs its broker in-process, or has no broker. */
 export function brokersOfMachine(options: MachineOptions): MachineBrokers | undefined {
   const { config, layers, dataDir, logLevel, environment } = options;
   const { broker, node } = config;
   const wanted = node['barnabas.brokers.per.machine'];
   if (broker === undefined) return undefined;
   const folders = logDirectories(broker).flatMap(foldersIn);
-  // A machine that has fewer processors now still has the logs of all its brokers.
+  // A machine that now has fewer processors still holds the logs of all its earlier brokers.
   const count = wanted === 'auto' ? Math.max(usableProcessors(), highestNumber(folders)) : wanted;
   for (const id of brokersLeftOut(broker, count, folders)) {
     const action = `raise barnabas.brokers.per.machine, or run "barnabas brokers decommission ${id}" and delete its folder`;
@@ -41,7 +41,7 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   const shared = {
     'cluster.id': config.clusterId,
     'barnabas.brokers.per.machine': '1',
-    // Of a controller in this process: nobody else was told.
+    // The brokers have no other way to learn about a controller in this process.
     ...(voters !== null && { 'controller.quorum.voters': voters }),
   };
   return new MachineBrokers({
@@ -69,7 +69,7 @@ function foldersIn(directory: string): readonly string[] {
   try {
     return readdirSync(directory);
   } catch {
-    // The first start, or a disk that the broker will report.
+    // This is the first start, or a disk failure that the broker will report.
     return [];
   }
 }

@@ -34,7 +34,7 @@ export type SharedConfig = Pick<
 >;
 export type KafkaConfig = Pick<GatewayConfig, 'kafka.listener' | 'kafka.advertised.listener'>;
 
-/** Among the names of listeners, which have no dots. */
+/** Cannot collide with a listener name, because those contain no dots. */
 const KAFKA = 'kafka.listener';
 
 /** Throws a CliError where ids or ports would collide. */
@@ -72,7 +72,7 @@ export function planBrokers(config: SharedConfig, count: number, kafka: KafkaCon
   });
 }
 
-/** Ids of brokers that have logs on the machine and are not among the first `count`, by the names in its log directories. */
+/** The ids of brokers beyond the first `count` that have logs on this machine, judging by its directory names. */
 export function brokersLeftOut(config: SharedConfig, count: number, names: readonly string[]): readonly number[] {
   return [...new Set(names.map(numberOf))]
     .filter((number) => number > count)
@@ -80,7 +80,7 @@ export function brokersLeftOut(config: SharedConfig, count: number, names: reado
     .map((number) => idOf(config, number));
 }
 
-/** Of the brokers that have logs on the machine; at least 1. */
+/** The highest number of a broker that has logs on this machine; at least 1. */
 export function highestNumber(names: readonly string[]): number {
   return Math.max(1, ...names.map(numberOf));
 }
@@ -95,7 +95,7 @@ function logsOf(config: SharedConfig, number: number): Readonly<Record<string, s
   return config['log.dirs'] === null ? { 'log.dir': directories.join() } : { 'log.dirs': directories.join() };
 }
 
-/** By listener: how far its port is from that of the next broker. Ports that follow each other move together. */
+/** For each listener, the port increment from one broker to the next. Consecutive ports shift as a block. */
 function portSteps(listeners: readonly Listener[]): ReadonlyMap<string, number> {
   const ports = new Set(listeners.map(({ port }) => port));
   return new Map(

@@ -15,12 +15,12 @@ import { THREAD_POOL_SIZE } from '../runtime-tuning.js';
 import type { PlannedNode } from './plan.js';
 import type { NodeExit, SupervisedNode } from './supervisor.js';
 
-/** A process that has been told to stop has this much longer than its grace before it is killed. */
+/** How long after its grace period a stopping process is killed. */
 const KILL_AFTER_GRACE_MS = 5_000;
 
 export class NodeProcess implements SupervisedNode {
   readonly pid: number;
-  /** Rejects with what the node said last. */
+  /** Rejects with the node's last output. */
   readonly ready: Promise<void>;
   readonly exited: Promise<NodeExit>;
   readonly #child: ChildProcess;
@@ -38,7 +38,7 @@ export class NodeProcess implements SupervisedNode {
       return { code: code as number | null, signal: signal as NodeJS.Signals | null };
     });
     this.ready = this.#waitReady();
-    // A caller that does not wait for `ready` learns of the end by `exited`.
+    // A caller that does not await `ready` learns of the exit through `exited`.
     this.ready.catch(() => {});
   }
 
@@ -50,7 +50,7 @@ export class NodeProcess implements SupervisedNode {
         env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? THREAD_POOL_SIZE },
         detached: true,
       });
-      // A write to a child that is gone is not an event here; its exit is.
+      // Ignore errors from writing to a dead child. Its exit is handled instead.
       child.stdin?.on('error', () => {});
       await once(child, 'spawn');
       if (child.pid === undefined) throw new CliError(`${node.role}-${node.id} could not be started`);
@@ -60,7 +60,7 @@ export class NodeProcess implements SupervisedNode {
     }
   }
 
-  /** Asks the node to stop in good order; kills it when it takes longer than its grace. */
+  /** Requests a graceful shutdown, and kills the node if it exceeds its grace period. */
   async stop(graceMs: number): Promise<void> {
     if (this.#isOver) return;
     this.#child.kill('SIGTERM');
@@ -73,7 +73,7 @@ export class NodeProcess implements SupervisedNode {
     if (!this.#isOver) this.#child.kill('SIGKILL');
   }
 
-  /** The first line that the child prints on standard output says that it serves; it prints no other. */
+  /** The child prints exactly one line on standard output, when it is serving. */
   async #waitReady(): Promise<void> {
     const { stdout } = this.#child;
     if (stdout === null) throw new CliError(`${this.#name} has no standard output`);
@@ -99,7 +99,7 @@ export class NodeProcess implements SupervisedNode {
   }
 }
 
-/** Nodes are started with --json: what made one end is said to a person without the brackets. */
+/** Nodes run with --json. Extracts the human-readable message from the line that explains an exit. */
 export function messageOf(line: string): string {
   try {
     const { error, msg } = JSON.parse(line) as { error?: { message?: string; code?: string | null }; msg?: string };

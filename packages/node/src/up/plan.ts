@@ -17,11 +17,11 @@ export interface ClusterShape {
 
 export interface PlannedNode {
   readonly role: RoleName;
-  /** From 1 in each role. */
+  /** Numbered from 1 within each role. */
   readonly id: number;
   readonly host: string;
   readonly port: number;
-  /** Undefined where other nodes of the plan need the port. */
+  /** Undefined if another node in the plan needs that port. */
   readonly httpPort: number | undefined;
   readonly dataDir: string;
   readonly logFile: string;
@@ -29,17 +29,17 @@ export interface PlannedNode {
 
 export interface ClusterPlan {
   readonly nodes: readonly PlannedNode[];
-  /** Kafka's form, for controller.quorum.voters. */
+  /** The value of controller.quorum.voters, in Kafka's format. */
   readonly voters: string;
-  /** Where clients begin: the gateways, or the brokers if there is none. */
+  /** The bootstrap addresses for clients: the gateways, or the brokers if there is no gateway. */
   readonly bootstrap: readonly string[];
 }
 
 export const HOST = '127.0.0.1';
 const OFFSETS: Readonly<Record<RoleName, number>> = { gateway: 0, broker: 100, controller: 200 };
-/** Ports of HTTP stand this much above those of their role. */
+/** The offset of a node's HTTP port from its role's port. */
 const HTTP_OFFSET = 80;
-/** As many nodes of a role have a port for HTTP. */
+/** The maximum number of nodes per role that get an HTTP port. */
 const MAX_HTTP = 20;
 const MAX_PORT = 65_535;
 
@@ -85,7 +85,7 @@ export function planCluster(
 }
 
 function checkRanges({ brokers, controllers, gateways }: ClusterShape, basePort: number): void {
-  // Beyond these, the ports of one role would run into those of the next.
+  // With more nodes, one role's port range would overlap the next.
   if (gateways > MAX_HTTP) {
     throw new UsageError(`more than ${MAX_HTTP} gateways need --base-port 0`);
   }

@@ -13,14 +13,14 @@ export interface NodeExit {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A node that runs. */
+/** A running node. */
 export interface SupervisedNode {
   readonly node: PlannedNode;
   readonly pid: number;
-  /** Resolves when the node serves; rejects if it ends before. */
+  /** Resolves when the node is serving. Rejects if it exits first. */
   readonly ready: Promise<void>;
   readonly exited: Promise<NodeExit>;
-  /** Resolves when the node has ended, in good order if it can do so within `graceMs`. */
+  /** Resolves when the node has exited, gracefully if it can do so within `graceMs`. */
   stop(graceMs: number): Promise<void>;
   kill(): void;
 }
@@ -32,7 +32,7 @@ export interface SupervisorOptions {
   readonly clusterReady: (signal: AbortSignal) => Promise<void>;
   readonly report: (line: object) => void;
   readonly restart: boolean;
-  /** How long after its end a node is started again. */
+  /** The delay before a node that has exited is restarted. */
   readonly restartAfterMs: number;
   readonly graceMs: number;
   /** Aborted when the cluster is to stop. */
@@ -76,7 +76,7 @@ export class Supervisor {
       await Promise.race([start(), stopRequested, this.#failure]);
       await Promise.race([stopRequested, this.#failure]);
     } catch (error) {
-      // A failure after the request to stop is the stop itself.
+      // A failure after the stop request is caused by the shutdown itself.
       if (!this.#options.stopped.aborted) throw error;
     } finally {
       this.#over.abort();
