@@ -39,7 +39,7 @@ const MAX_ID_LENGTH = 255;
 const MAX_BATCH_BYTES = 15 * 1024 * 1024;
 const EPOCHS = 32_768;
 
-/** Requests without an id go on as they are. */
+/** Requests without an id are passed through unchanged. */
 export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPorts): Promise<v1.ProduceResponse> {
   const { requestId = '' } = request;
   if (requestId === '') return ports.produce(request);
@@ -115,7 +115,7 @@ function batchOf({ entry, records }: Part, requestId: string, now: number): Buff
   return builder.build(producerOf(requestId, entry));
 }
 
-/** 52 bits make the producer id and 15 the epoch: two requests share both about never. */
+/** 52 bits form the producer id and 15 the epoch, so a collision of both is practically impossible. */
 function producerOf(requestId: string, entry: number): ProducerState {
   const hash = createHash('sha256').update(`${entry}/${requestId}`).digest();
   const low = hash.readUIntBE(0, 6) * 16 + (hash.readUInt8(6) >>> 4);
@@ -126,7 +126,7 @@ function producerOf(requestId: string, entry: number): ProducerState {
   };
 }
 
-/** What a partition says of sequences and epochs means that the id was used before. */
+/** A sequence or epoch error from the partition means that the request id was used before. */
 function explained(error: v1.Error | undefined, requestId: string): v1.Error | undefined {
   const name = error === undefined ? undefined : errorFromProto(error).errorName;
   if (name !== 'OUT_OF_ORDER_SEQUENCE_NUMBER' && name !== 'INVALID_PRODUCER_EPOCH') return error;

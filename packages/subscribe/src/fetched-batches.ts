@@ -13,24 +13,24 @@ import { EncodedResponse } from './wire.js';
 const LENGTH_DELIMITED = 2;
 /** SubscribeResponse.records. */
 const RESPONSE_TAG = (5 << 3) | LENGTH_DELIMITED;
-/** Of SubscribeRecords. */
+/** A field of SubscribeRecords. */
 const RECORDS_TAG = (3 << 3) | LENGTH_DELIMITED;
 const POSITION_TAG = (4 << 3) | LENGTH_DELIMITED;
 const HIGH_WATERMARK_TAG = 5 << 3;
 const LOG_START_OFFSET_TAG = 6 << 3;
-/** Of SubscribePosition. */
+/** A field of SubscribePosition. */
 const OFFSET_TAG = 4 << 3;
 const LEADER_EPOCH_TAG = 5 << 3;
 /** A tag and a length of 32 bits. */
 const PREFIX_BYTES = 6;
-/** Four numbers with their tags, and what frames the position. */
+/** Four numbers with their tags, plus the tag and length of the position. */
 const TAIL_BYTES = 4 * 11 + PREFIX_BYTES;
 
-/** What is the same in every message of a partition, encoded. */
+/** The pre-encoded fields that are the same in every message of a partition. */
 export interface Heading {
-  /** The fields in front of the records. */
+  /** The fields before the records. */
   readonly head: Buffer;
-  /** Those of a position in front of its offset. */
+  /** The fields of a position before its offset. */
   readonly place: Buffer;
 }
 
@@ -49,7 +49,7 @@ export class FetchedBatches implements FetchedRecords {
   readonly #encoder: ConsumedRecordsEncoder;
   readonly #endOffset: number;
 
-  /** `endOffset`: the end of what may be read. */
+  /** `endOffset` is the end of the readable range. */
   constructor(heading: Heading, data: FetchedData, from: number, endOffset: number) {
     this.#heading = heading;
     this.#data = data;
@@ -81,7 +81,7 @@ export class FetchedBatches implements FetchedRecords {
     return { records, bytes, nextOffset, leaderEpoch, payload: new EncodedResponse(buffer.subarray(start, at)) };
   }
 
-  /** As many bytes may come again. */
+  /** Returns the credit for these bytes, so that more can be fetched. */
   release(): void {
     this.#data.release();
   }

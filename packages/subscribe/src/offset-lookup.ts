@@ -15,11 +15,11 @@ export interface LookUp extends IdentifiedPartition {
 
 export interface OffsetLookupPorts {
   isWanted(generation: number): boolean;
-  /** Once for each look-up that is wanted; together what one leader has found. */
+  /** Called once for each lookup that is still wanted. The results from one leader are delivered together. */
   onFound(found: readonly Located[]): void;
 }
 
-/** One attempt; a leader that is being elected is waited for. */
+/** The timeout of one attempt, which includes waiting for a leader election. */
 const ATTEMPT_MS = 30_000;
 const RETRY_MS = 1_000;
 

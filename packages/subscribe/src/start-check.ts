@@ -17,7 +17,7 @@ const MAX_RESUMED = 100_000;
 const MAX_POLL_INTERVAL_MS = 300_000;
 const AUTO_COMMIT_INTERVAL_MS = 5_000;
 const ONLY_THE_CLIENT_COMMITS = -1;
-/** The offset with which `assigned` gives a partition that is read from nowhere yet. */
+/** The offset in `assigned` for a partition that has no position yet. */
 const NOWHERE = -1;
 const BY_ACK_CREDIT = { records: 5_000, bytes: 8 * 1024 * 1024 };
 const NO_CREDIT = { records: 0, bytes: 0 };
@@ -37,7 +37,7 @@ export interface CheckedStart {
   readonly rackId: string;
 }
 
-/** `topicIdOf`: the id of the topic that has a name now, for positions that say none; empty if it is not known. */
+/** `topicIdOf` returns a topic name's current id, or empty if unknown. It is used for positions without an id. */
 export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) => string): CheckedStart {
   const { groupId, topics, pattern, instanceId, rackId, clientId, assignor, memberId = '', incarnation = 0 } = start;
   if (groupId.length < 1 || groupId.length > MAX_ID_LENGTH) {
@@ -79,7 +79,7 @@ export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) 
   return { membership, settings, isolationLevel: start.isolationLevel, rackId };
 }
 
-/** Also when the client changes them. */
+/** Also called when the client changes its subscription. */
 export function checkSubscription(topics: readonly string[], pattern: string): void {
   if (topics.length === 0 && pattern === '') {
     throw invalid('name at least one topic, or a pattern: a member of a group subscribes to something');
@@ -92,7 +92,7 @@ export function checkSubscription(topics: readonly string[], pattern: string): v
   }
 }
 
-/** What this node does not know it cannot do: a client that is newer must hear of it. */
+/** Rejects enum values that this node does not know, so that a newer client learns that they are unsupported. */
 function checkChoice(field: string, values: Readonly<Record<string, string | number>>, value: number): void {
   if (typeof values[value] === 'string') return;
   const known = Object.entries(values).flatMap(([name, one]) => (typeof one === 'number' ? `${name} (${one})` : []));
@@ -147,7 +147,7 @@ function resumeOf(resume: v1.SubscribeResume, topicIdOf: (topic: string) => stri
     if (topicNameProblem(topic) !== undefined || partition < 0 || offset < NOWHERE) {
       throw invalid(`resume.owned: ${topic}-${partition} at ${offset} is no position`);
     }
-    // Given back as it came: it begins like one that is not listed.
+    // The client has echoed the offset that it was given. The partition starts as if it were not listed.
     return offset === NOWHERE ? [] : { ...position, topicId: topicId || topicIdOf(topic), leaderEpoch };
   });
   return { memberId, memberEpoch, incarnation, owned };

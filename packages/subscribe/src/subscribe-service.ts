@@ -9,7 +9,7 @@ import type { SubscribeOutput } from './wire.js';
 export class SubscribeService {
   readonly #parts: SubscribeParts;
   readonly #sessions = new Set<SubscribeSession>();
-  /** What new streams are refused with, once the node stops. */
+  /** The error for new streams, once the node is shutting down. */
   #refusal: BarnabasError | undefined;
 
   constructor(parts: SubscribeParts) {
@@ -33,7 +33,7 @@ export class SubscribeService {
     this.#sessions.add(session);
   };
 
-  /** Clients resume elsewhere, at once; their memberships wait for them. */
+  /** Ends all streams. Clients resume on another node immediately, and keep their memberships. */
   stop(error: BarnabasError): void {
     this.#refusal = error;
     for (const session of [...this.#sessions]) session.stop(error);

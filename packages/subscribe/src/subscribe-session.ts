@@ -41,36 +41,37 @@ import type { EncodedResponse, SubscribeOutput } from './wire.js';
 export interface SubscribeParts {
   readonly router: ClusterRouter;
   readonly metrics: SubscribeMetrics;
-  /** Bytes fetched for one stream and not pushed. */
+  /** The limit on bytes fetched but not pushed, per stream. */
   readonly bufferBytes: number;
   /** Divides that memory among the streams; absent: each has `bufferBytes`. */
   readonly buffers?: ReadBuffers;
-  /** The largest message of a leader, but always one batch. */
+  /** The maximum size of a message from a leader. A message always holds at least one batch. */
   readonly maxMessageBytes: number;
   readonly onFault: FaultListener;
 }
 
 /** Kafka's default of max.partition.fetch.bytes. */
 const PARTITION_BYTES = 1024 * 1024;
-/** For the coordinator to hear that a member leaves. */
+/** The timeout for notifying the coordinator that a member is leaving. */
 const LEAVE_MS = 5_000;
 /**
- * Node's HTTP/2 half-closes a stream before it resets it. The transport tells that from a close by a ping, but a proxy
- * answers pings itself. Two timers, so that a process that stood still reads in between what came.
+ * Node's HTTP/2 half-closes a stream before it resets it. The transport uses a ping to distinguish that from a clean
+ * close, but a proxy responds to pings itself. Two timers are used, so that a stalled process reads its pending input
+ * between them.
  */
 const RESET_MAY_FOLLOW_MS = 50;
 const TURNS_UNTIL_LEAVING = 2;
-/** Messages, beside records, that a full transport takes on before the client is read no more. */
+/** How many messages other than records may queue on a full transport before reading from the client pauses. */
 const MAX_UNREAD = 1_000;
-/** A client that was heard of so short a time ago is there. */
+/** A client that was heard from within this time is considered alive. */
 const FRESH_MS = 1_000;
-/** A commit that is not answered by then is tried again, or its client told. */
+/** A commit without a response after this long is retried, or reported to the client as failed. */
 const COMMIT_MS = 30_000;
 const TOPIC_LOOKUP_MS = 1_000;
 
 type Stream = MessageStream<v1.SubscribeRequest, SubscribeOutput>;
 
-/** What there is once the client has said who joins. */
+/** The state that exists once the client has sent its start message. */
 interface Running {
   readonly start: CheckedStart;
   readonly subscription: Subscription;
@@ -92,13 +93,13 @@ export class SubscribeSession {
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
   #isBlocked = false;
-  /** Said since the transport is full. */
+  /** The number of messages written since the transport became full. */
   #unread = 0;
   #isPaused = false;
   #isPumping = false;
   #isOver = false;
   #lastHeardMs: number;
-  /** What its fetches may hold. */
+  /** The buffer size for this stream's fetches. */
   #bufferBytes = 0;
   #stopWatching: () => void = () => {};
 
@@ -132,7 +133,7 @@ export class SubscribeSession {
     return this.#running?.subscription.unacknowledgedRecords ?? 0;
   }
 
-  /** The node stops: the client resumes elsewhere. */
+  /** Called on node shutdown. The client resumes on another node. */
   stop(error: BarnabasError): void {
     this.#fail(error);
   }
@@ -210,7 +211,7 @@ export class SubscribeSession {
     this.#missing = new Set(unknown);
   }
 
-  /** Resolves at once where the client has just been heard of. */
+  /** Resolves immediately if the client was just heard from. */
   async #whenHeard(): Promise<void> {
     if (this.#now() - this.#lastHeardMs < FRESH_MS) return;
     await this.#stream.ping?.();
@@ -222,7 +223,7 @@ export class SubscribeSession {
     else this.#running.subscription.clientClosed(this.#now());
   }
 
-  /** Lets something happen, and then does what follows from it. */
+  /** Applies an input, then executes the resulting effects. */
   #input(happen: () => void): void {
     if (this.#isOver) return;
     try {
@@ -236,7 +237,7 @@ export class SubscribeSession {
   #pump(): void {
     const running = this.#running;
     if (running === undefined || this.#isPumping || this.#isOver) return;
-    // What is done may bring more in, in the same turn.
+    // Executing an effect can cause further inputs in the same turn.
     this.#isPumping = true;
     try {
       this.#flow(running);
@@ -377,7 +378,7 @@ export class SubscribeSession {
 
   #arm({ subscription }: Running): void {
     const { deadlineMs } = subscription;
-    // A timer that comes early costs less than setting one again for every message.
+    // A timer that fires early is cheaper than resetting the timer for every message.
     if (this.#timer !== undefined && this.#timerAtMs <= deadlineMs) return;
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -389,7 +390,7 @@ export class SubscribeSession {
     });
   }
 
-  /** The client has closed: unless it turns out to have broken off, its member leaves. */
+  /** The client has closed the stream. Its member leaves, unless the close turns out to be a broken stream. */
   #leaveSoon(membership: Membership, turns = TURNS_UNTIL_LEAVING): void {
     this.#stopFetching();
     this.#parts.router.environment.timers.after(RESET_MAY_FOLLOW_MS, () => {
@@ -399,7 +400,7 @@ export class SubscribeSession {
     });
   }
 
-  /** The last that is heard of the member; then the client hears that it is over. */
+  /** Sends the member's final request to the coordinator, then ends the client's stream. */
   #leave(membership: Membership, error: BarnabasError | undefined): void {
     this.#stopFetching();
     membership.leave(LEAVE_MS).then(
@@ -417,7 +418,9 @@ export class SubscribeSession {
     this.#fail(toBarnabasError(error));
   }
 
-  /** The stream is over, and the session runs: the client, or this node, is gone, or has said what it may not. */
+  /**
+   * Ends the stream but not the member's session: the client or this node is gone, or the client broke the protocol.
+   */
   #fail(error: BarnabasError): void {
     this.#end(error);
   }
@@ -438,7 +441,7 @@ export class SubscribeSession {
     this.#stopWatching();
     this.#timer?.cancel();
     this.#stopFetching();
-    // Of one that has left nothing is left to abandon.
+    // Has no effect if the member has already left.
     this.#running?.membership.abandon();
     this.#onOver();
   }

@@ -56,7 +56,7 @@ const responseType: MessageType<SubscribeOutput> = {
 
 const { methods } = v1.GroupServiceDefinition;
 
-/** What a node registers its handlers for. */
+/** The service definition under which a node registers its handlers. */
 export const ServedGroupService = {
   ...v1.GroupServiceDefinition,
   methods: { ...methods, subscribe: { ...methods.subscribe, responseType } },

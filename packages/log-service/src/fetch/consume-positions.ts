@@ -13,7 +13,7 @@ export class UnreportedPositions {
   /** The first report is due even without a position, because it has the topic id and the default start. */
   #isFirst = true;
 
-  /** `fallback`: where a partition starts whose position could not be looked up when the call began. */
+  /** `fallback` is the start for partitions whose position could not be looked up when the call began. */
   constructor(
     private readonly topicId: string,
     partitions: readonly number[],
@@ -35,7 +35,7 @@ export class UnreportedPositions {
     this.#offsets.set(partition, offset);
   }
 
-  /** For the next message; undefined if there is nothing to report. */
+  /** The positions for the next message; undefined if there is nothing to report. */
   take(): v1.ConsumePositions | undefined {
     if (this.isEmpty) return undefined;
     const partitions = [...this.#offsets].map(([partition, offset]) => ({ partition, offset }));

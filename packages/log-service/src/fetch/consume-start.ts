@@ -3,11 +3,11 @@ import { BarnabasError, errorFromProto, noSuchPartition } from '@barnabas/protoc
 import type { v1 } from '@barnabas/protocol';
 import type { LogReads, ReadTopic } from './port.js';
 
-/** What is read of one partition. */
+/** The offset range to read from one partition. */
 export interface Extent {
-  /** First offset wanted. */
+  /** The first offset to read. */
   readonly from: number;
-  /** Exclusive: where the partition ended when the call came, with stop_at_end; else infinity. */
+  /** Exclusive. With stop_at_end, the partition's end offset when the call arrived; otherwise infinity. */
   readonly until: number;
 }
 
@@ -61,7 +61,7 @@ export interface ExtentLookup {
   readonly topicId: string;
   readonly partitions: readonly number[];
   readonly start: v1.StartPosition['position'];
-  /** Where a partition resumes, in place of `start`. */
+  /** Per-partition resume offsets, which override `start`. */
   readonly resumed?: ReadonlyMap<number, number> | undefined;
   readonly stopAtEnd: boolean;
   readonly isolationLevel: v1.IsolationLevel;
@@ -73,7 +73,7 @@ type OffsetSpec = NonNullable<v1.ListOffsetsEntry['spec']>;
 
 const LATEST: OffsetSpec = { $case: 'latest', latest: true };
 
-/** Tells the extent of each partition, or why it was not found, as soon as its leader has answered. */
+/** Reports each partition's range, or the lookup error, as soon as its leader responds. */
 export async function findExtents(
   log: Pick<LogReads, 'findOffsets'>,
   { resumed, ...lookup }: ExtentLookup,
@@ -82,7 +82,7 @@ export async function findExtents(
   const placed = lookup.partitions.filter((partition) => resumed?.has(partition) === true);
   const others = lookup.partitions.filter((partition) => resumed?.has(partition) !== true);
   await Promise.all([
-    // Only their ends are looked up, with stop_at_end.
+    // For these partitions only the end offset is looked up, and only with stop_at_end.
     findFrom(log, { ...lookup, partitions: placed, start: { $case: 'offset', offset: 0 } }, (partition, found) =>
       onFound(partition, found instanceof BarnabasError ? found : { ...found, from: resumed?.get(partition) ?? 0 }),
     ),
@@ -127,7 +127,7 @@ async function findFrom(
   });
 }
 
-/** The end is asked for last. It is also where a time after the last record begins. */
+/** The end offset is requested last. It is also the start for a timestamp after the last record. */
 function specsOf(start: v1.StartPosition['position'], stopAtEnd: boolean): readonly OffsetSpec[] {
   switch (start?.$case) {
     case 'offset':

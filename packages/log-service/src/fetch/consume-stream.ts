@@ -35,7 +35,7 @@ import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
-/** Failures that another leader, or time, may mend. */
+/** Transient errors, which a new leader or a later retry may resolve. */
 const PASSING = new Set([
   'LEADER_NOT_AVAILABLE',
   'KAFKA_STORAGE_ERROR',
@@ -45,32 +45,32 @@ const PASSING = new Set([
   'BROKER_NOT_AVAILABLE',
 ]);
 const PAUSE = { minMs: 100, maxMs: 10_000 };
-/** A failure that is mended by the next attempt is no news for the client. */
+/** A failure that the next attempt resolves is not reported to the client. */
 const FAILURES_TO_TELL = 2;
 const NOBODY_NAMED: v1.ConsumedPartition[] = [];
-/** How long positions wait for records to travel with: a simple client expects records in its first message. */
+/** How long positions wait to be sent with records, since a simple client expects records in its first message. */
 const POSITIONS_DELAY_MS = 1_000;
 
 /** One partition of the call. */
 interface Reading {
   readonly partition: number;
-  /** Undefined until it is found. */
+  /** Undefined until the lookup has succeeded. */
   extent: Extent | undefined;
-  /** Behind what was fetched last. */
+  /** The offset after the last fetched batch. */
   position: number;
   /** The position that the client has, or will get with the next message. */
   clientPosition: number;
   /** The leader epoch of the record before the position; -1 if none was read. */
   lastEpoch: number;
   read: PartitionRead | undefined;
-  /** Where the reader stands; empty once a leader has sent it to a replica that is not this node. */
+  /** The client's rack. Cleared once a leader has redirected the read to a replica on another node. */
   rack: string;
   isDone: boolean;
-  /** Why it is not read; cleared when something comes again. */
+  /** Why the partition is unreadable. Cleared when data arrives again. */
   failure: BarnabasError | undefined;
   failures: number;
   retryAtMs: number;
-  /** What the client was told last. */
+  /** Whether the partition was last reported to the client as unavailable. */
   isNamed: boolean;
 }
 
@@ -91,7 +91,7 @@ export class ConsumeStream {
   readonly #fetched: Fetched[] = [];
   /** The rest of the message that is being sent. */
   #chunks: Generator<ConsumedChunk, void, undefined> | undefined;
-  /** Records of any partitions, for the next message. */
+  /** The records for the next message, from any partitions. */
   readonly #outgoing: TurnBuffer<v1.ConsumedRecord[]>;
   /** Positions that may be reported only after those records (CST3). */
   readonly #laterPositions = new Map<Reading, number>();
@@ -102,11 +102,11 @@ export class ConsumeStream {
   #isOver = false;
   #stopWatching: () => void = () => {};
   #retryTimer: Timer | undefined;
-  /** Runs while nothing is left but what cannot be read, with stop_at_end. */
+  /** With stop_at_end, runs while only unreadable partitions remain. */
   #lastWait: Timer | undefined;
   readonly #waitMs: number;
   readonly #calledAtMs: number;
-  /** Where partitions start that are not in `#resumed`. */
+  /** The start position of partitions that are not in `#resumed`. */
   readonly #from: v1.StartPosition['position'];
   /** The positions of the request, and offset 0 for partitions that were added during the call. */
   readonly #resumed: Map<number, number>;
@@ -193,7 +193,7 @@ export class ConsumeStream {
     return reading;
   }
 
-  /** A broker does not read them: a new partition that another broker leads would fail the call. */
+  /** A broker does not read new partitions, because one that another broker leads would fail the call. */
   #addNewPartitions(partitionCount: number): void {
     const { partitions, stopAtEnd } = this.#request;
     if (partitions.length > 0 || stopAtEnd || !this.#log.isRouted) return;
@@ -209,7 +209,7 @@ export class ConsumeStream {
     return this.#from === undefined || this.#from.$case === 'latest';
   }
 
-  /** Records written between a leader's return and the lookup of its end came after the call, and are wanted. */
+  /** Records written between a leader's recovery and the end offset lookup are newer than the call, so include them. */
   #startAfterOutage(): v1.StartPosition['position'] {
     return this.#isFromLatest ? { $case: 'timestampMs', timestampMs: this.#calledAtMs } : this.#from;
   }
@@ -233,9 +233,9 @@ export class ConsumeStream {
     reading.extent = found;
     reading.position = found.from;
     this.#moveClient(reading, found.from);
-    // The same request would find a later end, so a reader from the end needs its position at once.
+    // A retry of the request would find a later end, so a client that reads from the end needs its position now.
     if (this.#isFromLatest && !this.#resumed.has(reading.partition)) this.#reportPositionsIn(0);
-    // Where the start lies beyond the end, the leader says what is wrong with it.
+    // If the start is beyond the end, let the leader report the error.
     if (found.from === found.until) this.#endReading(reading);
     else this.#read(reading);
   }
@@ -265,7 +265,7 @@ export class ConsumeStream {
     }
   }
 
-  /** The partition is not read any more: the call ends with it, or it is tried again. */
+  /** Handles the end of a partition's read: either fails the call or schedules a retry. */
   #lose(reading: Reading, error: BarnabasError): void {
     const isPassing =
       PASSING.has(error.errorName) || (this.#log.isRouted && error.errorName === 'NOT_LEADER_OR_FOLLOWER');
@@ -283,7 +283,7 @@ export class ConsumeStream {
     this.#endIfRead();
   }
 
-  /** Waiting here is no use: the log is broken, or the partition may find its next leader at another broker. */
+  /** Whether waiting on this node cannot help: the log is corrupt, or the next leader may be another broker. */
   #isHopeless({ failure }: Reading): boolean {
     if (failure?.errorName === 'KAFKA_STORAGE_ERROR') return true;
     return failure?.errorName === 'LEADER_NOT_AVAILABLE' && !this.#log.isRouted;
@@ -299,12 +299,12 @@ export class ConsumeStream {
     );
   }
 
-  /** Tries those again whose pause is over; all that pause if no time is given. */
+  /** Retries the partitions whose backoff has expired, or all waiting partitions if no time is given. */
   #retry(nowMs = Infinity): void {
     const due = [...this.#readings.values()].filter(({ retryAtMs }) => retryAtMs < Infinity && retryAtMs <= nowMs);
     const ready: Reading[] = [];
     for (const reading of due) {
-      // Metadata tells when the outage is over.
+      // A metadata update signals the end of the outage.
       const isOut = this.#log.outage(this.#request.topic, reading.partition) !== undefined;
       reading.retryAtMs = isOut ? this.#log.clock.monotonic() + PAUSE.maxMs : Infinity;
       if (!isOut) ready.push(reading);
@@ -329,7 +329,7 @@ export class ConsumeStream {
     this.#endIfRead();
   }
 
-  /** Names the partitions that cannot be read now and were not named, and those that can be read again. */
+  /** Notifies the client of partitions that have become unavailable, and of those that have recovered. */
   #tellOutages(): void {
     if (this.#isOver || this.#isBlocked) return;
     const partitions: v1.ConsumedPartition[] = [];
@@ -359,7 +359,7 @@ export class ConsumeStream {
     this.#reportPositionsIn(POSITIONS_DELAY_MS);
   }
 
-  /** Unless another message takes them along first. */
+  /** Sends the positions after the delay, unless another message carries them first. */
   #reportPositionsIn(delayMs: number): void {
     if (this.#isOver || this.#positions?.isEmpty !== false) return;
     if (this.#positionsTimer !== undefined && delayMs > 0) return;
@@ -380,7 +380,7 @@ export class ConsumeStream {
 
   // --- records ---
 
-  /** The reads are held back by credit alone, so this is never full. */
+  /** Credit alone throttles the reads, so this sink never reports that it is full. */
   #receive(message: v1.FetchResponse, release?: () => void): boolean {
     const reading = this.#readings.get(message.subscriptionId);
     if (this.#isOver || reading === undefined) return true;
@@ -397,7 +397,7 @@ export class ConsumeStream {
     if (error !== undefined) {
       this.#lose(reading, errorFromProto(error));
     } else if (preferredReadReplica !== undefined) {
-      // The node that was called serves the records, not the preferred replica: it reads again without a rack.
+      // The called node serves the records, not the preferred replica, so read again without a rack.
       reading.rack = '';
       this.#read(reading);
     }
@@ -410,7 +410,7 @@ export class ConsumeStream {
     this.#fetched.push({ reading, from: reading.position, batches, nextOffset, release });
     reading.position = nextOffset;
     if (batches.length > 0) reading.lastEpoch = lastLeaderEpoch(batches);
-    // A broken log is found only when there is something to read.
+    // A corrupt log is detected only when there is data to read.
     if (reading.failure !== undefined && (batches.length > 0 || nextOffset >= end)) {
       reading.failure = undefined;
       reading.failures = 0;
@@ -422,7 +422,7 @@ export class ConsumeStream {
 
   /** Sends what was fetched until the client's transport is full or there is nothing left. */
   #flow(): void {
-    // Releasing data may bring the next before this is finished.
+    // Releasing data can deliver more data reentrantly.
     if (this.#isFlowing) return;
     this.#isFlowing = true;
     try {
@@ -444,10 +444,10 @@ export class ConsumeStream {
   }
 
   #chunksOf({ reading, from, batches }: Fetched): Generator<ConsumedChunk, void, undefined> {
-    // Of a partition that has been read to its end, what still comes was written after the call.
+    // Once a partition has been read to its end, any further data was written after the call began.
     const until = reading.isDone ? from : (reading.extent?.until ?? from);
     const wanted = { topic: this.#request.topic, partition: reading.partition, from, until };
-    // A log has checked what it read; what came over a network has not been checked since.
+    // A local log has verified the CRCs of what it read. Data from the network must be verified again.
     return consumedRecords(wanted, batches, { checkCrcs: this.#log.isRouted });
   }
 
@@ -492,7 +492,10 @@ export class ConsumeStream {
     this.#endIfRead();
   }
 
-  /** With stop_at_end: ends when all is read; while nothing is left but what cannot be read, the last wait runs. */
+  /**
+   * With stop_at_end, ends the call once everything is read. Starts the final wait if only unreadable partitions
+   * remain.
+   */
   #endIfRead(): void {
     if (!this.#request.stopAtEnd || this.#isOver) return;
     const open = [...this.#readings.values()].filter(({ isDone }) => !isDone);
@@ -508,7 +511,7 @@ export class ConsumeStream {
     }
     this.#lastWait ??= this.#log.timers.after(this.#waitMs, () => {
       this.#lastWait = undefined;
-      // What has been fetched goes out first, however slowly the client reads.
+      // Send the fetched data first, however slowly the client reads.
       if (this.#fetched.length > 0) this.#endIfRead();
       else this.#finish(failures[0]);
     });
@@ -520,7 +523,7 @@ export class ConsumeStream {
     this.#outgoing.flush();
     if (this.#isOver) return;
     if (error !== undefined) this.#log.failed(this.#request.topic, error);
-    // A call without records has no message, unless the same request would start elsewhere next time.
+    // A call without records sends no message, unless repeating the request would start at a different position.
     else if (this.#positions?.hasReported === true || this.#isFromLatest) this.#reportPositions();
     this.#close();
     this.#stream.end(error);

@@ -30,7 +30,7 @@ export class FetchStream {
   /** Set once the client accepts several responses in one message. */
   #bundle: TurnBuffer<v1.FetchResponse> | undefined;
   #isFull = false;
-  /** The client has said all it will say. */
+  /** The client has half-closed the stream. */
   #isHalfClosed = false;
   #isOver = false;
 
@@ -56,7 +56,7 @@ export class FetchStream {
     });
   }
 
-  /** The node stops: the client goes on elsewhere, at the offsets it has. */
+  /** Called on node shutdown. The client resumes on another node from its current offsets. */
   stop(error: BarnabasError): void {
     if (this.#isOver) return;
     this.#close();
@@ -81,7 +81,7 @@ export class FetchStream {
     }
   }
 
-  /** Throws INVALID_REQUEST for what a client must never do; everything else ends the subscription. */
+  /** Throws INVALID_REQUEST for a protocol violation. Any other error ends only the subscription. */
   #subscribe(request: v1.FetchSubscribe): void {
     const { subscriptionId: id, topic } = request;
     const { maxSubscriptions } = this.#log.limits;
@@ -100,7 +100,7 @@ export class FetchStream {
     }
   }
 
-  /** One that has ended meanwhile is ignored: the client has been told. */
+  /** Ignores a subscription that has already ended, since the client has been notified. */
   #unsubscribe(id: number): void {
     const subscription = this.#subscriptions.get(id);
     if (subscription === undefined) return;
@@ -130,7 +130,7 @@ export class FetchStream {
     if (error !== undefined) this.#log.failed(topic, errorFromProto(error));
   }
 
-  /** After the client's half-close: ends once nothing more can follow, without credit or without subscriptions. */
+  /** After the client's half-close, ends the stream once it has run out of credit or subscriptions. */
   #endIfExhausted(): void {
     if (!this.#isHalfClosed || this.#isOver) return;
     if (this.#reads.credit > 0 && this.#subscriptions.size > 0) return;
@@ -146,7 +146,7 @@ export class FetchStream {
     this.#subscriptions.clear();
   }
 
-  /** Broken invariants pass, for the service to report. */
+  /** Invariant violations propagate, so that the service reports them. */
   #guarded(action: () => void): void {
     try {
       action();
@@ -160,7 +160,7 @@ export class FetchStream {
 
 const NO_BATCHES = Buffer.alloc(0);
 
-/** What a subscription hears last. */
+/** The final message of a subscription. */
 export function endedMessage(subscriptionId: number, why: Partial<v1.FetchResponse>): v1.FetchResponse {
   return {
     subscriptionId,

@@ -15,10 +15,10 @@ interface Reader {
 export class LogReaders {
   readonly handlers: ReadingHandlers;
   readonly #open = new Set<Reader>();
-  /** What new readers are refused with, once the node stops. */
+  /** The error for new readers, once the node is shutting down. */
   #refusal: BarnabasError | undefined;
 
-  /** `log` throws while the node does not serve. */
+  /** `log` throws while the node is not serving. */
   constructor(log: () => LogReads) {
     this.handlers = {
       fetch: (stream, { caller }) => this.#add((onClose) => new FetchStream(stream, log(), onClose, caller)),
@@ -28,12 +28,12 @@ export class LogReaders {
     };
   }
 
-  /** Fetch and consume streams open. */
+  /** The number of open Fetch and Consume streams. */
   get size(): number {
     return this.#open.size;
   }
 
-  /** Readers go on elsewhere. */
+  /** Ends all readers. Their clients resume on another node. */
   stop(error: BarnabasError): void {
     this.#refusal = error;
     for (const reader of [...this.#open]) reader.stop(error);

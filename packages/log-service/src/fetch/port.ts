@@ -7,34 +7,34 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 
 export interface LogReads {
-  /** Reads of one client, which share one credit. `caller`: who it is, for a node that reads elsewhere. */
+  /** Opens one client's reads, which share one credit. `caller` identifies the client if the node forwards reads. */
   open(sink: ReadSink, caller?: Caller): PartitionReads;
-  /** Tells the answer to each entry, by its index, as soon as it is there; resolves after the last. */
+  /** Reports each entry's result by index as soon as it is available. Resolves after the last one. */
   findOffsets(lookup: OffsetLookup, onResult: (index: number, result: v1.ListOffsetsResult) => void): Promise<void>;
   /** Throws INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, BROKER_NOT_AVAILABLE. */
   topic(name: string): ReadTopic;
-  /** Why no node can read the partition now, as far as metadata tells. */
+  /** Why the partition is currently unavailable on every node, according to the metadata. */
   outage(topic: string, partition: number): BarnabasError | undefined;
-  /** Calls back after each change of metadata. Returns what ends that. */
+  /** Calls the listener after each metadata change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
-  /** A subscription or a call of the topic has ended with the error. */
+  /** Reports that a subscription or call for the topic has failed. */
   failed(topic: string, error: BarnabasError): void;
-  /** Records were sent decoded. */
+  /** Reports that decoded records were sent. */
   consumed(topic: string, records: number): void;
   readonly onFault: (fault: InvariantError) => void;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly limits: ReadLimits;
-  /** Partitions that are led elsewhere are read too, so that one without a leader comes back here. */
+  /** Whether this node also reads partitions that other nodes lead, and so can resume a leaderless partition. */
   readonly isRouted: boolean;
 }
 
 export interface ReadLimits {
-  /** On one Fetch stream. */
+  /** The limit per Fetch stream. */
   readonly maxSubscriptions: number;
-  /** Fetched for a Consume call and not sent yet. */
+  /** The limit on bytes that a Consume call has fetched but not sent. */
   readonly consumeBytes: number;
-  /** Batches in one message for a Consume call. */
+  /** The limit on batch bytes in one message fetched for a Consume call. */
   readonly consumeMessageBytes: number;
 }
 
@@ -46,31 +46,31 @@ export interface ReadTopic {
 export interface OffsetLookup {
   readonly entries: readonly v1.ListOffsetsEntry[];
   readonly isolationLevel: v1.IsolationLevel;
-  /** Where the reader stands; if it says so, followers answer too. */
+  /** The client's rack. If it is set, followers respond too. */
   readonly rack: string;
   readonly timeoutMs: number;
 }
 
 /**
- * Takes a message of a subscription; the last one has `ended`. False: the client's transport is full, and `drained`
- * will be called. `release` is to be called once the batches are not needed any more; absent where credit alone
- * says how much may come.
+ * Receives a subscription's messages, the last of which has `ended`. Returns false if the client's transport is full,
+ * in which case `drained` is called later. Call `release` once the batches are no longer needed. It is absent if credit
+ * alone limits the flow.
  */
 export type ReadSink = (message: v1.FetchResponse, release?: () => void) => boolean;
 
 /**
  * Invariants:
- *   a message with batches goes to the sink only while credit is above 0, so that it is overdrawn by at most one
- *   batches of a partition come in offset order, each once, none at or above the high watermark
- *   nothing follows `ended`, and nothing at all comes of a read that was closed
+ *   batches go to the sink only while credit is above 0, so the credit is overdrawn by at most one message
+ *   a partition's batches arrive once each, in offset order, and none is at or above the high watermark
+ *   no message follows `ended`, and a closed read delivers nothing
  */
 export interface PartitionReads {
-  /** Begins to push a partition. Throws what it is refused with at once; later refusals come as `ended`. */
+  /** Starts pushing a partition. Throws if it is rejected immediately. Later errors arrive as `ended`. */
   read(request: v1.FetchSubscribe): PartitionRead;
   grant(bytes: number): void;
-  /** Granted and not used. */
+  /** The credit that is granted and not yet used. */
   readonly credit: number;
-  /** The client's transport takes messages again. */
+  /** Signals that the client's transport accepts messages again. */
   drained(): void;
   close(): void;
 }

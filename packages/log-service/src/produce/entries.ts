@@ -12,16 +12,16 @@ import type { WriteCondition } from './write-port.js';
 export interface RequestLimits {
   /** socket.request.max.bytes. */
   readonly maxRequestBytes: number;
-  /** barnabas.request.max.records; without it there is no limit but that of bytes. */
+  /** barnabas.request.max.records. If absent, only the byte limit applies. */
   readonly maxRecords?: number;
 }
 
 /** A request names few partitions; a larger count is a mistake or an attack. */
 const MAX_ENTRIES = 10_000;
-/** What a decoded record takes beside its bytes, roughly: records of nothing are not free. */
+/** The approximate memory overhead of a decoded record, so that empty records also count. */
 const RECORD_OVERHEAD_BYTES = 64;
 
-/** Throws what refuses the request as a whole. Returns the bytes that it brings. */
+/** Throws if the whole request must be rejected. Returns its size in bytes. */
 export function checkRequest(request: v1.ProduceRequest, { maxRequestBytes, maxRecords }: RequestLimits): number {
   const { entries, timeoutMs, acks } = request;
   if (v1.Acks[acks] === undefined) {
@@ -76,7 +76,7 @@ export function payloadBytes(entry: Pick<v1.ProduceEntry, 'payload'>): number {
   }
 }
 
-/** What the entry takes in memory, roughly: what budgets go by. */
+/** The entry's approximate memory footprint, which is charged to budgets. */
 export function entryWeight(entry: v1.ProduceEntry): number {
   return payloadBytes(entry) + recordsOf(entry).length * RECORD_OVERHEAD_BYTES;
 }
@@ -94,18 +94,18 @@ type Payload = Exclude<v1.ProduceEntry['payload'], { $case: 'conditional' }>;
 const MAX_KEYS = 100;
 const NO_RECORDS: readonly v1.Record[] = Object.freeze([]);
 
-/** What an entry appends, with a condition or without. */
+/** The payload that an entry appends, whether or not it is conditional. */
 export function payloadOf({ payload }: Pick<v1.ProduceEntry, 'payload'>): Payload {
   return payload?.$case === 'conditional' ? payload.conditional.payload : payload;
 }
 
-/** None where it has a batch. */
+/** Empty if the entry carries a batch. */
 export function recordsOf(entry: Pick<v1.ProduceEntry, 'payload'>): readonly v1.Record[] {
   const payload = payloadOf(entry);
   return payload?.$case === 'records' ? payload.records.records : NO_RECORDS;
 }
 
-/** The key that says where the records of a conditional append go; undefined: no partition is better than another. */
+/** The key that selects the partition of a conditional append; undefined if any partition will do. */
 export function placeOf({ keys }: WriteCondition, records: readonly v1.Record[]): Uint8Array | undefined {
   return keys[0]?.key ?? records[0]?.key;
 }
@@ -125,7 +125,7 @@ export function checkCondition({ expectedEndOffset, keys }: WriteCondition): voi
 
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
 
-/** The record as a batch takes it; one without a timestamp gets `now`. */
+/** Converts a record for a batch. A missing timestamp defaults to `now`. */
 export function toBatchRecord({ key, value, headers, timestampMs }: v1.Record, now: number): Record {
   return {
     key: key ?? null,

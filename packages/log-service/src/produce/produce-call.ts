@@ -10,48 +10,51 @@ import type { Receipt, WriteOutcome, Writer, WrittenPart } from './write-port.js
 
 export type Answer = (response: v1.ProduceResponse) => void;
 
-/** How a request is handed on. */
+/** The options for submitting a request. */
 export interface Submission {
   readonly writer: Writer;
   readonly account: ByteAccount;
-  /** The request came over the network: no caller in this process holds its buffer, so that the log may keep it. */
+  /** The request came over the network, so no in-process caller holds its buffer and the log may retain it. */
   readonly isOurs: boolean;
   /** Monotonic. */
   readonly startedMs: number;
-  /** From then until it is answered at the latest. Default: what the request says. */
+  /** The time from `startedMs` until the response is due. Default: the request's timeout. */
   readonly timeoutMs?: number;
-  /** Called once, when every entry has its answer. */
+  /** Called once, when every entry has its result. */
   readonly done: Answer;
-  /** Takes results while others of the request are not there yet, once it has become slow. */
+  /** Receives partial results once the request has become slow. */
   readonly early?: Answer | undefined;
   /** The trace context of the call. */
   readonly traceparent?: string | undefined;
 }
 
-/** What takes a part of an answer, and calls back when a request has become slow, at the earliest in the next turn. */
+/** Receives partial responses, and calls back when a request has become slow, no sooner than the next turn. */
 export interface Early {
   readonly answer: Answer;
   whenSlow(then: () => void): Timer;
 }
 
 export interface ProduceMetrics {
-  /** `records` of one topic have their answer; without an error they are written. `bytes` are those of the entry. */
+  /**
+   * Reports the result for `records` of one topic, which were written unless there is an error. `bytes` is the entry's
+   * size.
+   */
   entryAnswered(topic: string, error: ErrorName | undefined, bytes: number): void;
-  /** From the arrival of a request to its answer. */
+  /** The time from a request's arrival to its response. */
   requestTook(ms: number): void;
-  /** Of an entry without an error: until it was written here, and from then until other replicas had it. */
+  /** For a successful entry: the time until the local write, and from then until it was replicated. */
   entryTook?(localMs: number, remoteMs: number): void;
 }
 
 export class ProduceCall {
   #results: v1.ProduceResult[] = [];
   #missing: number;
-  /** Runs while there are results that the client would take before the others are there. */
+  /** Runs while there are partial results that the client would accept early. */
   #timer: Timer | undefined;
 
   constructor(
     entries: number,
-    /** Called once, with all results, or with those that `early` has not had. */
+    /** Called once, with all results that have not been passed to `early`. */
     private readonly done: Answer,
     private readonly early: Early | undefined,
   ) {
@@ -83,7 +86,7 @@ export class ProduceCall {
   }
 }
 
-/** One entry on its way. Holds nothing of the request, whose bytes may be large. */
+/** One in-flight entry. Holds no reference to the request, which may be large. */
 export class EntryReceipt implements Receipt {
   readonly #topic: string;
   readonly #partition: number;
@@ -143,7 +146,7 @@ export class EntryReceipt implements Receipt {
     if (now > writtenMs) this.span.part('replicate', writtenMs, now);
   }
 
-  /** What is kept beyond the answer is given back when it is written. */
+  /** Memory that is retained after the response is released once the entry is written. */
   #release(): void {
     if (!this.#isKept) this.account.give(this.bytes);
   }

@@ -27,7 +27,7 @@ import type { WritePort, Writer, WriteTerms } from './write-port.js';
 
 /** Kafka's default of request.timeout.ms. */
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** A request that is older than this is slow: what is done of it is answered, if its client likes. */
+/** After this long a request counts as slow, and gets partial responses if its client accepts them. */
 const SLOW_AFTER_MS = 20;
 
 export interface ProduceHandlerParts {
@@ -41,14 +41,14 @@ export interface ProduceHandlerParts {
   readonly tracer?: Tracer | undefined;
 }
 
-/** Who writes: what the handler needs to know of a call. */
+/** The parts of a call's context that the handler needs, such as the caller. */
 export type WriteContext = Pick<CallContext, 'caller' | 'peer'> &
   Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages'>>;
 
 export class ProduceHandler {
   readonly #parts: ProduceHandlerParts;
   readonly #streams = new Set<ProduceStreamSession>();
-  /** What new calls are refused with, once the node stops. */
+  /** The error for new calls, once the node is shutting down. */
   #refusal: BarnabasError | undefined;
   #streamsGone: Deferred<void> | undefined;
 
@@ -64,7 +64,7 @@ export class ProduceHandler {
     return this.#parts.budget;
   }
 
-  /** LogService/Produce: one request, one answer, when `acks` is satisfied for each entry. */
+  /** LogService/Produce: responds once `acks` is satisfied for every entry. */
   async produce(request: v1.ProduceRequest, context: WriteContext): Promise<v1.ProduceResponse> {
     this.#admit();
     const { caller } = context;
@@ -72,12 +72,12 @@ export class ProduceHandler {
     const bytes = this.check(request);
     const account = this.#parts.budget.of(caller);
     const turn = account.admit(bytes);
-    // Its client is to hear why, and not only that its time is over.
+    // Respond before the deadline, so that the client learns the cause instead of just timing out.
     const timeoutMs = Math.floor(timeToTry(context, timeoutOf(request)));
     if (turn !== undefined) {
       const timeUp = this.#parts.timers.after(timeoutMs, () => turn.refuse(waitedTooLong(timeoutMs)));
       await turn.comes.finally(() => timeUp.cancel());
-      // A busy node hears of the time late. Its client has given up: what is written now would be sent again.
+      // Timers fire late on a busy node. The client has given up, so it would resend anything written now.
       if (this.now() >= startedMs + timeoutMs) {
         account.give(bytes);
         throw waitedTooLong(timeoutMs);
@@ -110,8 +110,8 @@ export class ProduceHandler {
   }
 
   /**
-   * Refuses new calls and those that wait in line; reads no more of streams, each of which ends once what it
-   * brought is answered. Resolves when all have.
+   * Rejects new and queued calls, and stops reading streams. Each stream ends once its accepted requests have their
+   * responses. Resolves when all have ended.
    */
   stop(error: BarnabasError): Promise<void> {
     this.#refusal = error;
@@ -122,7 +122,7 @@ export class ProduceHandler {
     return gone.promise;
   }
 
-  /** Ends the streams that still wait for answers. */
+  /** Ends the streams that are still waiting for responses. */
   breakOff(error: BarnabasError): void {
     for (const stream of [...this.#streams]) stream.breakOff(error);
   }
@@ -132,12 +132,12 @@ export class ProduceHandler {
     return this.#parts.clock.monotonic();
   }
 
-  /** Throws what refuses the request as a whole. Returns the bytes that it brings. */
+  /** Throws if the whole request must be rejected. Returns its size in bytes. */
   check(request: v1.ProduceRequest): number {
     return checkRequest(request, this.#parts.limits);
   }
 
-  /** Hands every entry of a checked request on, in order and at once. */
+  /** Dispatches every entry of a validated request, synchronously and in order. */
   submit(request: v1.ProduceRequest, submission: Submission): void {
     const { writer, account, isOurs, startedMs, timeoutMs = timeoutOf(request), done, early, traceparent } = submission;
     const { clock, timers, metrics, tracer } = this.#parts;
@@ -168,7 +168,7 @@ export class ProduceHandler {
     });
   }
 
-  /** Headers cost something to read. */
+  /** Reading headers has a cost. */
   #traceparentOf({ headers }: WriteContext): string | undefined {
     return this.#parts.tracer && headers?.get(TRACEPARENT);
   }
@@ -217,7 +217,7 @@ function writePayload(
       if (payload.records.records.length === 0) {
         throw new BarnabasError('INVALID_REQUEST', 'an entry has at least one record');
       }
-      // Written here they would be outside the transaction: visible at once, and for good.
+      // These records would be written outside the transaction: immediately visible, and impossible to abort.
       if (terms.transactionalId !== '') {
         throw new BarnabasError(
           'INVALID_REQUEST',
@@ -231,8 +231,8 @@ function writePayload(
 }
 
 /**
- * The batches make up most of the memory that they keep alive. Entries of one request are received in
- * one buffer and leave the log's cache at about the same time.
+ * Whether the batches make up most of the buffer that they keep alive. The entries of a request arrive in one buffer,
+ * and leave the log's cache at about the same time.
  */
 function fillsItsBuffer({ entries }: v1.ProduceRequest): boolean {
   const payload = entries[0]?.payload;

@@ -19,10 +19,10 @@ import type { Writer } from './write-port.js';
 
 type Stream = MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>;
 
-/** Why a stream is not read: the client does not take its answers, bytes wait to be written, or the node stops. */
+/** Why a stream is paused: the client is not reading responses, too many bytes are queued, or the node is stopping. */
 type Hold = 'answers' | 'bytes' | 'stop';
 
-/** Where requests go; a ProduceHandler. */
+/** The receiver of requests: a ProduceHandler. */
 export interface Intake {
   now(): number;
   check(request: v1.ProduceRequest): number;
@@ -33,7 +33,7 @@ export interface ProduceStreamParts {
   readonly intake: Intake;
   readonly writer: Writer;
   readonly share: (stream: Pausable) => StreamShare;
-  /** Requests came over the network: no caller in this process holds their buffers, so that the log may keep them. */
+  /** Requests came over the network, so no in-process caller holds their buffers and the log may retain them. */
   readonly isOurs: boolean;
   /** The trace context of the call. */
   readonly traceparent?: string | undefined;
@@ -68,14 +68,14 @@ export class ProduceStreamSession {
     });
   }
 
-  /** The node stops: reads no more, answers what was taken in, then ends. */
+  /** Called on node shutdown: stops reading, responds to the accepted requests, then ends the stream. */
   stop(): void {
     this.#hold('stop');
     this.#isEnded = true;
     this.#endWhenDone();
   }
 
-  /** What has no answer by now gets none. */
+  /** Ends the stream without responding to the pending requests. */
   breakOff(error: BarnabasError): void {
     if (!this.#isClosed) this.#stream.end(error);
   }
@@ -87,7 +87,7 @@ export class ProduceStreamSession {
       this.#submit(correlationId, request, answerEarly);
     } catch (caught) {
       if (caught instanceof InvariantError) throw caught;
-      // With acks 0 the client expects no answer, and may have given up the correlation id: it gets none.
+      // With acks=0 the client expects no response and may have released the correlation id, so send nothing.
       if (request?.acks === v1.Acks.NONE) return;
       this.#write({ correlationId, response: undefined, error: errorToProto(toBarnabasError(caught)), more: false });
     }

@@ -15,7 +15,7 @@ export function beginEntry(tracer: Tracer, entry: v1.ProduceEntry, traceparent: 
   return tracer.begin({ name: `produce ${topic}`, kind: 'server', parent, attributes });
 }
 
-/** Records that have no context of their own get this one as a header, so that who reads them can go on with it. */
+/** Adds this trace context as a header to records that have none, so that consumers can continue the trace. */
 export function withContext(entry: v1.ProduceEntry, traceparent: string): v1.ProduceEntry {
   const { payload } = entry;
   if (payload?.$case !== 'records') return entry;

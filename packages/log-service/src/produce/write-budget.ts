@@ -16,13 +16,13 @@
 import { assert, deferred } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** What can be told to stop and go on. */
+/** A stream that can be paused and resumed. */
 export interface Pausable {
   pause(): void;
   resume(): void;
 }
 
-/** Where the bytes of a request are accounted for. Each `take` has its `give` of as many bytes. */
+/** The account to which a request's bytes are charged. Each `take` is matched by a `give` of the same size. */
 export interface ByteAccount {
   take(bytes: number): void;
   give(bytes: number): void;
@@ -31,23 +31,23 @@ export interface ByteAccount {
 export interface WriteBudgetLimits {
   /** queued.max.request.bytes. */
   readonly totalBytes: number;
-  /** Of one caller, however much is free. */
+  /** The limit for one caller, regardless of how much is free. */
   readonly callerBytes?: number;
   /** barnabas.queued.max.stream.bytes. */
   readonly streamBytes: number;
 }
 
-/** Of what is free, how much a caller may have. */
+/** The multiple of the free bytes that one caller may hold. */
 const SHARE_OF_FREE = 2;
 
-/** A call's place in line. */
+/** A call's place in the queue. */
 export interface Turn {
   /**
-   * Resolves when the call may go on: its bytes have been taken for it until then, and it gives them back once it has
-   * taken its own. Rejects with what it is refused with.
+   * Resolves when the call may proceed. Its bytes are reserved by then, and the call releases that reservation once it
+   * has acquired its own. Rejects if the call is rejected.
    */
   readonly comes: Promise<void>;
-  /** Leaves the line; nothing happens once the turn has come. */
+  /** Leaves the queue. Has no effect once the call has been admitted. */
   refuse(error: BarnabasError): void;
 }
 
@@ -60,11 +60,11 @@ interface InLine {
 export class WriteBudget {
   readonly limits: Required<WriteBudgetLimits>;
   #used = 0;
-  /** Takes without their give: a request may weigh nothing. */
+  /** The number of `take` calls without a matching `give`. Counted separately, because a request may weigh 0 bytes. */
   #taken = 0;
   lineBytes = 0;
   readonly #shares = new WeakMap<object, CallerShare>();
-  /** Callers with paused streams or waiting calls, the one that has waited longest first. */
+  /** Callers with paused streams or queued calls, longest waiting first. */
   readonly #held = new Set<CallerShare>();
   #onEmpty: (() => void) | undefined;
 
@@ -80,7 +80,7 @@ export class WriteBudget {
     return this.limits.totalBytes - this.#used;
   }
 
-  /** A caller is one object for all of its calls. */
+  /** All calls of one caller must pass the same object. */
   of(caller: object): CallerShare {
     let share = this.#shares.get(caller);
     if (share === undefined) {
@@ -90,14 +90,14 @@ export class WriteBudget {
     return share;
   }
 
-  /** Calls that wait in line fail. */
+  /** Fails all queued calls. */
   refuseWaiting(error: BarnabasError): void {
     for (const share of [...this.#held]) share.refuseWaiting(error);
   }
 
   /**
-   * Calls back once when all that was taken is given back, at once if that is so now; calls in line have taken
-   * nothing. One callback at a time. Returns what ends that.
+   * Calls back once, when all bytes have been released, or immediately if they already are. Queued calls hold no bytes.
+   * Supports one callback at a time. Returns a function that cancels it.
    */
   whenEmpty(callback: () => void): () => void {
     this.#onEmpty = callback;
@@ -107,7 +107,7 @@ export class WriteBudget {
     };
   }
 
-  /** For CallerShare alone, as are the two below. */
+  /** For use by CallerShare only, like the next two methods. */
   taken(bytes: number): void {
     this.#taken += 1;
     this.#used += bytes;
@@ -133,7 +133,7 @@ export class WriteBudget {
   }
 }
 
-/** What one caller has of the budget. */
+/** One caller's share of the budget. */
 export class CallerShare implements ByteAccount {
   #used = 0;
   #isFull = false;
@@ -158,7 +158,7 @@ export class CallerShare implements ByteAccount {
     this.budget.given(bytes);
   }
 
-  /** Undefined if a call may go on at once and take its bytes. Throws THROTTLING_QUOTA_EXCEEDED where the line is full. */
+  /** Undefined if the call may acquire its bytes immediately. Throws THROTTLING_QUOTA_EXCEEDED if the queue is full. */
   admit(bytes: number): Turn | undefined {
     if (this.#line.length === 0 && this.#hasRoomFor(bytes)) return undefined;
     const { limits, lineBytes } = this.budget;
@@ -172,7 +172,7 @@ export class CallerShare implements ByteAccount {
     this.#line.push(place);
     const refuse = (error: BarnabasError): void => {
       this.#refuse(place, error);
-      // Those behind it may need less room.
+      // The calls queued after it may need fewer bytes.
       this.update();
     };
     return { comes: promise, refuse };
@@ -189,7 +189,7 @@ export class CallerShare implements ByteAccount {
     return share;
   }
 
-  /** Something has been given back: goes on as far as there is room now. */
+  /** Called after bytes are released. Resumes streams and calls as far as capacity allows. */
   update(): void {
     if (this.#isFull && this.#used <= this.#allowance / 2) this.#setFull(false);
     for (let next = this.#line[0]; next !== undefined && this.#hasRoomFor(next.bytes); next = this.#line[0]) {
@@ -205,7 +205,7 @@ export class CallerShare implements ByteAccount {
     this.#updateHold();
   }
 
-  /** The more the others have, the less is left for this one. */
+  /** Shrinks as other callers hold more. */
   get #allowance(): number {
     return Math.min(this.budget.limits.callerBytes, this.budget.freeBytes * SHARE_OF_FREE);
   }
@@ -266,7 +266,7 @@ export class StreamShare implements ByteAccount {
     this.update();
   }
 
-  /** Pauses or resumes the stream as both shares say. */
+  /** Pauses or resumes the stream according to its own share and its caller's. */
   update(): void {
     const isPaused = this.#isFull || this.caller.isFull;
     if (isPaused === this.#isPaused) return;
@@ -275,7 +275,7 @@ export class StreamShare implements ByteAccount {
     else this.stream.resume();
   }
 
-  /** The stream is gone; what it has taken is still given back when it is done. */
+  /** The stream has ended. Its bytes are still released as its requests complete. */
   close(): void {
     this.onClose();
   }

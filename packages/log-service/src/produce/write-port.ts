@@ -6,39 +6,36 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 
 export interface WritePort {
-  /**
-   * A way in for one call or one stream: what it is given for one partition is appended in that order.
-   * Costs little.
-   */
+  /** Returns a writer for one call or stream, which appends each partition's entries in order. Cheap to create. */
   writer(caller: Caller): Writer;
 }
 
 /**
- * Both methods take the entry in within the call, and answer through the receipt, now or later. They throw a
- * BarnabasError for an entry that they do not take.
+ * Both methods accept the entry synchronously, and report the result through the receipt, immediately or later. They
+ * throw a BarnabasError if they do not accept the entry.
  */
 export interface Writer {
-  /** Finished record batches of one partition, appended whole or not at all. */
+  /** Atomically appends complete record batches to one partition. */
   appendBatches(entry: v1.ProduceEntry, batches: Buffer, terms: WriteTerms, receipt: Receipt): void;
   /** Records that are still to be batched; at least one. */
   appendRecords(entry: v1.ProduceEntry, records: readonly v1.Record[], terms: WriteTerms, receipt: Receipt): void;
 }
 
-/** What holds for all entries of a request, but for conditions. */
+/** The settings of a write. All but the condition are shared by the entries of a request. */
 export interface WriteTerms {
   /** ALL, LEADER or NONE. */
   readonly acks: v1.Acks;
-  /** Of the transaction that the batches belong to; empty for none. */
+  /** The id of the batches' transaction; empty if there is none. */
   readonly transactionalId: string;
   /** See ProduceRequest. */
   readonly registersPartitions?: boolean | undefined;
-  /** Monotonic milliseconds at which an entry without its acks fails with REQUEST_TIMED_OUT. */
+  /** The monotonic time at which an entry that is still unacknowledged fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
-  /** The log may keep and change the buffer of the batches: no other code holds it, and it is mostly batches. */
+  /** The log may retain and modify the batches' buffer: no other code holds it, and it consists mostly of batches. */
   readonly isHandedOver: boolean;
-  /** The entry is appended only if this holds. Its records stand together, in one partition. */
+  /** The entry is appended only if this holds. Its records are written contiguously to one partition. */
   readonly condition?: WriteCondition;
-  /** For whom it is written, where that is traced. */
+  /** The trace context of the write, if it is traced. */
   readonly traceparent?: string | undefined;
 }
 
@@ -47,16 +44,16 @@ export type WriteCondition = Pick<v1.ConditionalAppend, 'expectedEndOffset' | 'k
 export type WriteOutcome =
   | {
       readonly kind: 'appended';
-      /** Of the first record; -1 with acks NONE. */
+      /** The offset of the first record; -1 with acks NONE. */
       readonly baseOffset: number;
       /** -1 unless the topic has LogAppendTime. */
       readonly logAppendTimeMs: number;
-      /** -1 where it is not known. */
+      /** -1 if unknown. */
       readonly logStartOffset: number;
     }
   | { readonly kind: 'refused'; readonly error: BarnabasError };
 
-/** Records of an entry that had one fate. */
+/** Records of an entry that share one outcome. */
 export interface WrittenPart {
   readonly partition: number;
   readonly outcome: WriteOutcome;
@@ -64,13 +61,13 @@ export interface WrittenPart {
   readonly recordIndexes: readonly number[];
 }
 
-/** Is told what becomes of an entry. */
+/** Receives the outcome of an entry. */
 export interface Receipt {
-  /** The bytes stay in memory whatever the answer is, until `written`. Without this call, until the answer. */
+  /** Keeps the bytes charged until `written`, whatever the result. Otherwise they are released with the result. */
   appended(): void;
   written(): void;
-  /** The entry's one answer. */
+  /** Reports the entry's result. Called once. */
   answer(outcome: WriteOutcome): void;
-  /** The one answer to an entry whose records had several fates. */
+  /** Replaces `answer` for an entry whose records had different outcomes. */
   answerParts(parts: readonly WrittenPart[]): void;
 }

@@ -19,11 +19,11 @@ import type { CurrentLeader } from '@barnabas/protocol';
 export interface FollowedViewParts {
   readonly source: MetadataSource;
   readonly controller: Pick<ControllerClient, 'autoCreateTopics'>;
-  /** By which nodes reach brokers, where this node is told (inter.broker.listener.name). */
+  /** The listener on which nodes contact brokers, if configured (inter.broker.listener.name). */
   readonly interBrokerListener?: string | undefined;
 }
 
-/** Until a topic that has been created must have come down to this node. */
+/** How long a newly created topic may take to appear in this node's metadata. */
 const APPEARANCE_TIMEOUT_MS = 5_000;
 
 export class FollowedView implements ClusterView, MetadataPublisher {
@@ -39,7 +39,7 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     this.#parts = parts;
   }
 
-  /** Who is to know the brokers that serve, for calls that any of them answers. */
+  /** Keeps the pool informed of the live brokers, for calls that any broker can serve. */
   feed(pool: Pick<NodePool, 'setBrokers'>): void {
     this.#pool = pool;
     this.#feedPool();
@@ -82,12 +82,12 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     throw this.#missing(name);
   }
 
-  /** What is set on the topic itself. */
+  /** The topic's configuration overrides. */
   ownConfig(topic: string): ReadonlyMap<string, string> {
     return this.#parts.source.image.configs.of({ type: 'topic', name: topic });
   }
 
-  /** Does not wait for others to create the topic: what the log does not have does not exist. */
+  /** Does not wait for others to create the topic: a topic that is not in the metadata log does not exist. */
   async ensureTopic(name: string, options: EnsureTopicOptions): Promise<TopicMetadata> {
     const topic = this.topic(name);
     if (topic !== undefined) return topic;
@@ -97,10 +97,10 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     return this.knownTopic(name);
   }
 
-  /** There is nothing newer than the log. */
+  /** A no-op, because the metadata log is already the newest source. */
   requestRefresh(): void {}
 
-  /** The log comes to it by itself, a little later: until then the topic is as the node has said. */
+  /** Uses the leader that a node has reported until the metadata log catches up. */
   learnLeader(name: string, partition: number, leader: CurrentLeader): void {
     const image = this.#parts.source.image.topics.named(name);
     if (image === undefined || !this.#brokers.has(leader.leaderId)) return;
@@ -123,7 +123,7 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Asks the controller, once for all who wait; it refuses where auto.create.topics.enable is off. */
+  /** Sends one request to the controller for all waiters. It is rejected if auto.create.topics.enable is off. */
   #create(name: string, timeoutMs: number): Promise<void> {
     const running = this.#creating.get(name);
     if (running !== undefined) return running;

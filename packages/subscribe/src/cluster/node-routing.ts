@@ -16,7 +16,7 @@ export interface NodeRoutingParts extends FollowedViewParts {
 }
 
 export class NodeRouting {
-  /** A publisher of what is followed. */
+  /** The cluster view, which publishes the followed metadata. */
   readonly view: FollowedView;
   readonly router: ClusterRouter;
   readonly #pool: NodePool;

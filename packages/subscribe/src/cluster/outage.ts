@@ -4,7 +4,7 @@ import { BarnabasError } from '@barnabas/protocol';
 
 const NO_LEADER = -1;
 
-/** LEADER_NOT_AVAILABLE where metadata names no leader of the partition; undefined if it does, or knows no such partition. */
+/** LEADER_NOT_AVAILABLE if the metadata shows no leader. Undefined if there is one, or the partition is unknown. */
 export function outageOf(view: ClusterView, topic: string, partition: number): BarnabasError | undefined {
   if (view.topic(topic)?.partitions[partition]?.leader !== NO_LEADER) return undefined;
   const text = `${topic}-${partition} has no leader now: no broker that could lead it serves`;

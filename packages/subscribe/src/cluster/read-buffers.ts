@@ -10,9 +10,9 @@ export interface ReadBufferLimits {
   readonly totalBytes: number;
 }
 
-/** Enough for a stream to go on, a message at a time. */
+/** Enough for a stream to make progress, one message at a time. */
 export const LEAST_BYTES = 65_536;
-/** A stream gets at most this part of what is free. */
+/** A stream gets at most this fraction of the free memory. */
 const PART = 1 / 16;
 
 export class ReadBuffers {
@@ -20,7 +20,7 @@ export class ReadBuffers {
 
   constructor(private readonly limits: ReadBufferLimits) {}
 
-  /** The buffer of a new stream, in bytes. */
+  /** Allocates a new stream's buffer, and returns its size in bytes. */
   take(): number {
     const { streamBytes, totalBytes } = this.limits;
     const part = Math.floor((totalBytes - this.#takenBytes) * PART);
@@ -29,7 +29,7 @@ export class ReadBuffers {
     return bytes;
   }
 
-  /** The stream is over. */
+  /** Releases the buffer of a stream that has ended. */
   give(bytes: number): void {
     this.#takenBytes -= bytes;
   }

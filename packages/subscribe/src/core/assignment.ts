@@ -18,7 +18,7 @@ import type { Reading } from './reading.js';
 import type { SessionState } from './session-state.js';
 import type { Assigned, IdentifiedPartition, NamedPartition } from './types.js';
 
-/** What is left of the coordinator's grace for the last commit and the confirmation. */
+/** The part of the coordinator's grace period that is reserved for the final commit and the confirmation. */
 const MARGIN_MS = 2_000;
 const MARGIN_SHARE = 0.25;
 
@@ -51,13 +51,13 @@ export class Assignment {
       else if (known.reading === 'resumed') {
         this.#state.partitions.identify(known, topicId);
         if (!(committed instanceof BarnabasError)) known.progress.begin(committed);
-        // The client had gone back, and its stream broke before that was committed.
+        // The client had rewound, and its stream broke before the rewind was committed.
         if (known.position < known.progress.committedUntil) known.progress.stepBack();
         begun.push(known);
       } else continue;
       owned.progress.rewindsBefore = rewinds;
     }
-    // Also without any: the client needs the epoch to resume.
+    // Sent even if there are no partitions, because the client needs the epoch to resume.
     this.#state.send(assignedMessage(this.#state.memberEpoch, begun));
     this.#commits.begin(begun);
     for (const owned of begun) this.#reading.begin(owned);
@@ -81,7 +81,7 @@ export class Assignment {
     for (const owned of told) this.#advance(owned);
   }
 
-  /** The membership is over: all that was owned may be another's already. */
+  /** The membership has ended, so other members may already own all its partitions. */
   lost(error: BarnabasError): void {
     this.#commits.forgetOnItsWay(error);
     this.#reading.forgetSeeks();
@@ -94,7 +94,7 @@ export class Assignment {
     this.#state.send(lostMessage(told, error));
   }
 
-  /** The client is done with it. */
+  /** The client has confirmed the revocation of these partitions. */
   released(partitions: readonly NamedPartition[]): void {
     for (const partition of partitions) {
       const owned = this.#state.partitions.find(partition);
@@ -104,12 +104,12 @@ export class Assignment {
     }
   }
 
-  /** Something of the partition was acknowledged. */
+  /** Called when records of the partition have been acknowledged. */
   acknowledged(owned: OwnedPartition): void {
     this.#advance(owned);
   }
 
-  /** A commit of the partition is over. */
+  /** Called when a commit for the partition has succeeded or failed. */
   settled(owned: OwnedPartition, error: BarnabasError | undefined): void {
     const { revocation } = owned;
     if (revocation === undefined || !this.#state.partitions.has(owned)) return;
@@ -136,8 +136,8 @@ export class Assignment {
   }
 
   /**
-   * What the client has of it already. One that it was giving up went when the member's grace was over, although
-   * its last commit was still on its way; it comes back as a new one.
+   * The client's existing state for the partition, if any. A partition under revocation was released when the member's
+   * grace period expired, even with its final commit in flight, so it is treated as newly assigned.
    */
   #stillOwned(assigned: Assigned): OwnedPartition | undefined {
     const known = this.#state.partitions.find(assigned);
@@ -152,7 +152,7 @@ export class Assignment {
   #begin(owned: OwnedPartition, { committed, isRecreated }: Assigned, begun: OwnedPartition[]): void {
     this.#state.partitions.add(owned);
     if (committed instanceof BarnabasError) {
-      // Where its group was is not known: to begin anywhere else would skip records, or repeat them all.
+      // The group's offset is unknown, and starting anywhere else would skip records or repeat them all.
       this.#reading.stop(owned, committed);
       return;
     }
@@ -165,7 +165,7 @@ export class Assignment {
     } else if (autoOffsetReset === 'none') {
       this.#reading.stopWithoutPosition(owned);
     } else {
-      // To the group, records of a topic that was made anew are the next ones.
+      // For the group, the records of a recreated topic are the next ones to read.
       const isFromStart = autoOffsetReset === 'earliest' || (autoOffsetReset === 'nearest' && isRecreated === true);
       this.#reading.locate(owned, isFromStart ? 'earliest' : 'latest');
     }
@@ -180,7 +180,7 @@ export class Assignment {
     this.#commits.takeBack(owned);
   }
 
-  /** Lets it go if nothing stands against that any more. */
+  /** Releases the partition if nothing prevents that any longer. */
   #advance(owned: OwnedPartition): void {
     const { revocation } = owned;
     if (revocation === undefined) return;

@@ -17,7 +17,7 @@ import type { OwnedPartition } from './owned-partition.js';
 import type { SessionState } from './session-state.js';
 import type { CommitOutcomes, IdentifiedPartition, Position, TopicPartition } from './types.js';
 
-/** A SubscribeCommit, and what has become of its positions so far. */
+/** A SubscribeCommit, and the results for its positions so far. */
 interface Asked {
   readonly correlationId: number;
   readonly partitions: readonly IdentifiedPartition[];
@@ -27,7 +27,7 @@ interface Asked {
   failure: BarnabasError | undefined;
 }
 
-/** A client with more than this unanswered is not read from. */
+/** Reading from a client pauses while it has more pending commits than this. */
 const MAX_UNANSWERED = 100;
 
 export class Commits {
@@ -36,7 +36,7 @@ export class Commits {
   #unanswered = 0;
   #nextAutoMs: number;
 
-  /** `onSettled`: a position of the partition was committed, or could not be. */
+  /** `onSettled` is called when a commit for the partition has succeeded or failed. */
   constructor(
     state: SessionState,
     nowMs: number,
@@ -50,17 +50,17 @@ export class Commits {
     this.#nextAutoMs = nowMs + (state.settings.autoCommitIntervalMs ?? Infinity);
   }
 
-  /** Too much of what the client asked for is open: it is to wait. */
+  /** Whether the client has too many pending commits and must wait. */
   get isBusy(): boolean {
     return this.#unanswered >= MAX_UNANSWERED;
   }
 
-  /** Nothing is to be committed, or on its way. */
+  /** Whether no commit is pending or in flight. */
   get isIdle(): boolean {
     return this.#member.isIdle;
   }
 
-  /** When something falls due by itself. */
+  /** The time at which the next commit becomes due. */
   get deadlineMs(): number {
     return this.#member.isIdle && this.#anyDirty() ? this.#nextAutoMs : this.#member.dueMs;
   }
@@ -69,7 +69,7 @@ export class Commits {
     return this.#member.isCommitting(owned);
   }
 
-  /** The client asks: for these positions, or for all that is acknowledged. */
+  /** Handles an explicit commit of these positions, or of all acknowledged positions. */
   ask(correlationId: number, positions: readonly (IdentifiedPartition & { readonly position: Position })[]): void {
     const partitions = positions.length > 0 ? positions : this.#acknowledged();
     const asked: Asked = {
@@ -80,8 +80,8 @@ export class Commits {
       failure: undefined,
     };
     this.#unanswered += 1;
-    // A position that is given below the last one is no late one: the client goes back. With delivery at most once
-    // it is always below, since the node commits ahead of it.
+    // An explicit position below the previous one is a rewind, not a late commit. With at-most-once delivery it is
+    // always lower, because the node commits ahead of the client.
     const mayGoBack = positions.length > 0 && !this.#state.isAtMostOnce;
     partitions.forEach((each, index) => {
       const owned = this.#state.partitions.find(each);
@@ -98,27 +98,27 @@ export class Commits {
   }
 
   /**
-   * Reading begins there. Where the group has committed nothing this is its first position, which could not be found
-   * again: at LATEST, the next owner would skip what is produced or pushed until the first commit.
+   * Called when reading begins. If the group has no committed offset, the start position is committed, because it could
+   * not be found again: with LATEST, the next owner would skip everything produced or pushed before the first commit.
    */
   begin(partitions: readonly OwnedPartition[]): void {
     if (!this.#state.autoCommits) return;
     for (const owned of partitions) if (owned.progress.committed === undefined) this.finish(owned);
   }
 
-  /** What is acknowledged of it, before it goes. */
+  /** Commits the partition's acknowledged position before it is released. */
   finish(owned: OwnedPartition): void {
     if (owned.acknowledged !== undefined && owned.isDirty) this.#member.want(owned, owned.acknowledged);
   }
 
-  /** With delivery at most once: the position behind what is held. */
+  /** With at-most-once delivery: commits the position after the held records. */
   ahead(owned: OwnedPartition, position: Position): void {
     this.#member.want(owned, position);
   }
 
   /**
-   * With delivery at most once: what is held and will not be pushed is dropped. Its position may be committed
-   * already; the next owner is to get it, so the commit goes back to where what was pushed ends.
+   * With at-most-once delivery: drops held records that will not be pushed. Their position may already be committed, so
+   * the commit is rewound to the end of the pushed records, and the next owner receives them.
    */
   takeBack(owned: OwnedPartition): void {
     this.#state.dropHeld(owned, () => true);
@@ -128,7 +128,7 @@ export class Commits {
     this.#member.want(owned, { offset: owned.pushedUntil, leaderEpoch: -1, metadata: '' });
   }
 
-  /** Sends what is due, unless something is on its way. */
+  /** Sends the commits that are due, unless one is in flight. */
   flow(nowMs: number): void {
     if (this.#member.isOnItsWay) return;
     if (this.#state.autoCommits && nowMs >= this.#nextAutoMs) {
@@ -143,22 +143,22 @@ export class Commits {
     this.#state.emit({ kind: 'commit', commitId: planned.commitId, offsets });
   }
 
-  /** What became of a commit: of each position, or of all of it. */
+  /** Handles a commit's result: one outcome per position, or an error for the whole commit. */
   settled(commitId: number, outcomes: CommitOutcomes | BarnabasError, nowMs: number): void {
     this.#member.settled(commitId, outcomes, nowMs);
   }
 
-  /** The partition is lost: nothing of it can be committed any more. */
+  /** The partition is lost, so its offsets can no longer be committed. */
   forget(owned: OwnedPartition, error: BarnabasError): void {
     this.#member.forget(owned, error);
   }
 
-  /** The membership is lost: an answer that comes late is of another one. */
+  /** The membership is lost, so a late response belongs to the previous membership. */
   forgetOnItsWay(error: BarnabasError): void {
     this.#member.forgetOnItsWay(error);
   }
 
-  /** The member leaves and waits no longer: who has asked hears that it is not known. */
+  /** The member leaves without waiting. Pending commit requests are told that their outcome is unknown. */
   abandon(error: BarnabasError): void {
     this.#member.abandon(error);
   }
@@ -205,7 +205,7 @@ export class Commits {
   }
 }
 
-/** Also -1, with which a partition is assigned that is read from nowhere yet. */
+/** This includes -1, the offset of an assigned partition that has no position yet. */
 export function illegalOffset({ topic, partition }: TopicPartition, offset: number): BarnabasError {
   return new BarnabasError('INVALID_REQUEST', `${offset} is no position of ${topic}-${partition}: it is 0 or more`, {
     topic,

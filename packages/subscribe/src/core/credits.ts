@@ -25,7 +25,7 @@ export class Credits {
     return this.#bytes;
   }
 
-  /** Something may be pushed. */
+  /** Whether there is credit to push. */
   get isOpen(): boolean {
     return this.#records > 0 && this.#bytes > 0;
   }
@@ -45,8 +45,8 @@ export class Credits {
   }
 
   /**
-   * What a client allows beside what it had, as much as it likes: one that counts records alone gives bytes in
-   * plenty with each of them. INVALID_REQUEST for what no client can mean.
+   * Adds credit, with no upper limit: a client that counts only records grants ample bytes with each one. Throws
+   * INVALID_REQUEST for nonsensical amounts.
    */
   grant({ records, bytes }: CreditAmount): void {
     if (records < 0 || bytes < 0) {

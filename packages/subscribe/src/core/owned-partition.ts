@@ -12,26 +12,27 @@ import type { FetchedRecords, IdentifiedPartition, Parcel, Position } from './ty
 import type { BarnabasError } from '@barnabas/protocol';
 
 /**
- *   resumed    the client says that it owns it; the coordinator has not said so yet
- *   locating   where to begin is being looked up
- *   reading    it is fetched, unless it is paused
- *   ended      the fetch is over; what came of it is still to be pushed
+ * The read state of a partition:
+ *   resumed    the client claims to own it, but the coordinator has not confirmed that yet
+ *   locating   the start offset is being looked up
+ *   reading    it is being fetched, unless it is paused
+ *   ended      the fetch has ended, and its remaining data is still to be pushed
  *   stopped    nothing is fetched until the client seeks, or until `retryAtMs`
  */
 export type ReadingState = 'resumed' | 'locating' | 'reading' | 'ended' | 'stopped';
 
-/** A parcel that waits for its commit, with delivery at most once. */
+/** With at-most-once delivery, a parcel that is waiting for its commit. */
 export interface HeldParcel {
   readonly parcel: Parcel;
   isCommitted: boolean;
 }
 
-/** On the way to being another's. */
+/** A revocation in progress. */
 export interface Revocation {
   readonly deadlineMs: number;
-  /** The client is done with it, or its time is over. */
+  /** The client has confirmed the revocation, or it has timed out. */
   isDue: boolean;
-  /** The last commit of it failed: another try would only keep the next owner waiting. */
+  /** The final commit failed. A retry would only delay the next owner. */
   hasFailed: boolean;
 }
 
@@ -40,31 +41,31 @@ export class OwnedPartition implements IdentifiedPartition {
   topicId: string;
   readonly partition: number;
   readonly key: string;
-  /** The client has heard of it. */
+  /** The client has been notified of the assignment. */
   isTold = false;
-  /** Names the fetch or look-up that counts; 0: none. */
+  /** Identifies the current fetch or lookup; 0 if there is none. */
   generation = 0;
   reading: ReadingState = 'locating';
   isPaused = false;
-  /** What its group knows of it. */
+  /** The group's commit progress for this partition. */
   readonly progress = new PartitionProgress();
-  /** Offset and epoch of what is pushed next; with delivery at most once also of what is held. */
+  /** The offset and epoch of the next record to push or, with at-most-once delivery, to hold. */
   position = -1;
   positionEpoch = -1;
   pushedUntil = -1;
   acknowledged: Position | undefined;
   fetched: FetchedRecords[] = [];
   held: HeldParcel[] = [];
-  /** Something of it was held, and dropped: what is committed, or being committed, may be ahead of what was pushed. */
+  /** Held records were dropped, so the committed or in-flight offset may be ahead of the pushed records. */
   isAhead = false;
   readonly unacknowledged = new Unacknowledged();
-  /** Why the fetch is over. */
+  /** Why the fetch ended. */
   end: BarnabasError | undefined;
   retryAtMs = Infinity;
-  /** No node can read it now, and the client has heard so. */
+  /** The partition is unavailable, and the client has been notified. */
   isOut = false;
   revocation: Revocation | undefined;
-  /** Stands in the line of those that have something to push. */
+  /** The partition is in the queue of those that have records to push. */
   isInLine = false;
 
   constructor({ topic, topicId, partition }: IdentifiedPartition) {
@@ -74,12 +75,12 @@ export class OwnedPartition implements IdentifiedPartition {
     this.key = keyOf({ topic, partition });
   }
 
-  /** Acknowledged, and not committed. */
+  /** Whether there are acknowledged offsets that are not committed. */
   get isDirty(): boolean {
     return this.acknowledged !== undefined && this.progress.isNews(this.acknowledged);
   }
 
-  /** Goes on from there; whatever came before is void. */
+  /** Continues from this position, and invalidates all earlier progress. */
   moveTo(position: Position): void {
     this.position = position.offset;
     this.positionEpoch = position.leaderEpoch;

@@ -35,7 +35,7 @@ export class OwnedPartitions implements Iterable<OwnedPartition> {
     if (owned.topicId !== '') this.#byId.set(idKey(owned.topicId, owned.partition), owned);
   }
 
-  /** What was resumed by name alone, and is known now. */
+  /** Sets the topic id of a partition that was resumed by name only. */
   identify(owned: OwnedPartition, topicId: string): void {
     owned.topicId = topicId;
     this.add(owned);

@@ -15,12 +15,12 @@ import type { SessionState } from './session-state.js';
 import type { FetchedRecords, Parcel, Push } from './types.js';
 import type { BarnabasError } from '@barnabas/protocol';
 
-/** More need not wait for a commit at once. */
+/** The limit on bytes that wait for a commit at one time. */
 const MAX_HELD_BYTES = 1024 * 1024;
 const MAX_HELD_PARCELS = 256;
 
 export interface PushingPorts {
-  /** A batch that cannot be read: nothing more comes of the partition. */
+  /** A batch is unreadable, so the partition delivers no more records. */
   onUnreadable(owned: OwnedPartition, error: BarnabasError): void;
   /** All that was fetched has been pushed. */
   onDrained(owned: OwnedPartition, nowMs: number): void;
@@ -29,7 +29,7 @@ export interface PushingPorts {
 export class Pushing {
   readonly #state: SessionState;
   readonly #ports: PushingPorts;
-  /** Those with fetched records. */
+  /** The partitions that have fetched records. */
   #line: OwnedPartition[] = [];
 
   constructor(state: SessionState, ports: PushingPorts) {
@@ -42,14 +42,14 @@ export class Pushing {
     this.enter(owned);
   }
 
-  /** The partition has something, or may go on. */
+  /** Queues a partition that has received records, or may resume. */
   enter(owned: OwnedPartition): void {
     if (owned.isInLine || !mayPush(owned) || owned.fetched.length === 0) return;
     owned.isInLine = true;
     this.#line.push(owned);
   }
 
-  /** What was fetched is not wanted any more. */
+  /** Drops the partition's fetched records. */
   discard(owned: OwnedPartition): void {
     for (const records of owned.fetched) this.#state.emit({ kind: 'drop', records });
     owned.fetched = [];
@@ -67,7 +67,7 @@ export class Pushing {
     }
   }
 
-  /** With delivery at most once: takes what may be committed next. */
+  /** With at-most-once delivery: holds the next records whose position can be committed. */
   hold(): void {
     let { bytes, parcels } = this.#heldInAll();
     while (bytes < MAX_HELD_BYTES && parcels < MAX_HELD_PARCELS) {
@@ -97,7 +97,7 @@ export class Pushing {
     return { partition: owned, parcel };
   }
 
-  /** Whose turn it is; undefined while there is no credit. */
+  /** The next partition to serve; undefined while there is no credit. */
   #turn(): OwnedPartition | undefined {
     while (this.#state.credits.isOpen && !this.#state.isClosing) {
       const owned = this.#line.shift();
@@ -114,7 +114,7 @@ export class Pushing {
     try {
       parcel = records.take(this.#state.credits.limits);
     } catch (error) {
-      // Broken invariants pass; what has a name is the log's.
+      // Invariant violations propagate. A named error comes from the log.
       const refusal = namedError(error);
       this.discard(owned);
       this.#ports.onUnreadable(owned, refusal);

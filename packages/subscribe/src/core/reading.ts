@@ -18,19 +18,19 @@ import { Pushing } from './pushing.js';
 import type { SessionState } from './session-state.js';
 import type { FetchedRecords, Located, Position, Push, TopicPartition } from './types.js';
 
-/** A partition whose fetch has ended for a reason that may pass is fetched again after this long. */
+/** The delay before refetching a partition whose fetch ended with a transient error. */
 export const REFETCH_AFTER_MS = 5_000;
 
-/** Offsets of a seek that are looked up. */
+/** Special seek offsets that require a lookup. */
 const LOG_START = -2;
 const LOG_END = -1;
-/** Correlation id of a `sought` for which no client has asked. */
+/** The correlation id of a `sought` that the client did not request. */
 const BY_ITSELF = 0;
 
-/** Moves that the client hears of together. */
+/** Position changes that are reported to the client together. */
 interface Seek {
   readonly correlationId: number;
-  /** Those that have arrived, and where. */
+  /** The partitions whose target is resolved, with their positions. */
   readonly arrived: Map<OwnedPartition, Position>;
   open: number;
 }
@@ -39,7 +39,7 @@ export class Reading {
   readonly #state: SessionState;
   readonly #pushing: Pushing;
   readonly #seeks = new Map<OwnedPartition, Seek>();
-  /** Generations of look-ups of a log's start that tell on which side of the log a position lies. */
+  /** The generations of log start lookups that determine whether a position is before or after the log. */
   readonly #sides = new WeakMap<OwnedPartition, number>();
 
   constructor(state: SessionState) {
@@ -58,7 +58,7 @@ export class Reading {
     this.#pushing.hold();
   }
 
-  /** From its position on, which the client has just been told. */
+  /** Starts reading at the partition's position, which was just sent to the client. */
   begin(owned: OwnedPartition): void {
     owned.reading = 'reading';
     owned.retryAtMs = Infinity;
@@ -73,20 +73,20 @@ export class Reading {
     });
   }
 
-  /** Nothing more is fetched, and what was is dropped. */
+  /** Stops fetching, and drops the fetched data. */
   halt(owned: OwnedPartition): void {
     this.#endFetch(owned);
     this.#pushing.discard(owned);
     owned.end = undefined;
   }
 
-  /** Looks up where to begin. */
+  /** Looks up the start offset. */
   locate(owned: OwnedPartition, end: 'earliest' | 'latest'): void {
     owned.reading = 'locating';
     this.#state.emit({ kind: 'locate', partition: owned, generation: this.#state.newGeneration(owned), end });
   }
 
-  /** With delivery at most once: what is held and cannot be committed is fetched again, a while later. */
+  /** With at-most-once delivery: refetches, after a delay, held records that could not be committed. */
   takeBack(owned: OwnedPartition, error: BarnabasError, nowMs: number): void {
     if (owned.held.every(({ isCommitted }) => isCommitted)) return;
     this.halt(owned);
@@ -100,7 +100,7 @@ export class Reading {
     owned.retryAtMs = nowMs + REFETCH_AFTER_MS;
   }
 
-  /** Names each partition that no node can read now, once. Its fetch or look-up waits, and goes on by itself. */
+  /** Reports each unavailable partition once. Its fetch or lookup waits, and resumes automatically. */
   tellOutages(outageOf: (partition: TopicPartition) => BarnabasError | undefined): void {
     for (const owned of this.#state.partitions) {
       if (owned.revocation !== undefined) continue;
@@ -110,7 +110,7 @@ export class Reading {
     }
   }
 
-  /** The partition is the client's no more. */
+  /** The client no longer owns the partition. */
   forget(owned: OwnedPartition): void {
     this.halt(owned);
     this.#state.forgetPushed(owned);
@@ -126,14 +126,14 @@ export class Reading {
   fetchEnded(generation: number, error: BarnabasError, nowMs: number): void {
     const owned = this.#state.byGeneration.get(generation);
     if (owned === undefined) return;
-    // What has come is still pushed: from where the fetch ended there may be no way back to it.
+    // Still push the data already received, because it may be impossible to fetch again.
     this.#state.endGeneration(owned);
     owned.reading = 'ended';
     owned.end = error;
     if (owned.fetched.length === 0 && owned.held.length === 0) this.#actOnEnd(owned, nowMs);
   }
 
-  /** Where logs begin or end: of all that were asked for together. Returns the partitions whose reading begins there. */
+  /** Handles the results of one batch of offset lookups. Returns the partitions whose reading starts there. */
   located(found: readonly Located[]): readonly OwnedPartition[] {
     const begun: OwnedPartition[] = [];
     for (const { generation, offset } of found) {
@@ -182,7 +182,7 @@ export class Reading {
       if (owned?.isTold === true && owned.revocation === undefined && owned.reading !== 'resumed')
         targets.set(owned, position);
     }
-    // All of them first: one that is there at once must not end the seek without the others.
+    // Register all targets first, so that one which resolves immediately does not complete the seek alone.
     for (const owned of targets.keys()) {
       this.#breakOff(owned);
       this.#seeks.set(owned, seek);
@@ -196,12 +196,12 @@ export class Reading {
     }
   }
 
-  /** Nothing that the client acknowledges of it now is of where it goes. */
+  /** During a seek, the client's acknowledgements do not refer to the new position. */
   isSeeking(owned: OwnedPartition): boolean {
     return this.#seeks.has(owned);
   }
 
-  /** The membership is over, and its seeks with it. */
+  /** Cancels all seeks, because the membership has ended. */
   forgetSeeks(): void {
     this.#seeks.clear();
   }
@@ -220,7 +220,7 @@ export class Reading {
     if (owned.reading === 'reading') this.begin(owned);
   }
 
-  /** The time has come to try again what has failed. */
+  /** Retries the failed reads that are due. */
   tick(nowMs: number): void {
     for (const owned of this.#state.partitions) {
       if (owned.retryAtMs <= nowMs) this.begin(owned);
@@ -233,7 +233,7 @@ export class Reading {
     this.#state.endGeneration(owned);
   }
 
-  /** All that was fetched and pushed is void. */
+  /** Invalidates everything that was fetched or pushed. */
   #breakOff(owned: OwnedPartition): void {
     this.halt(owned);
     this.#state.forgetPushed(owned);
@@ -242,14 +242,14 @@ export class Reading {
     owned.retryAtMs = Infinity;
   }
 
-  /** The log has no more what the client was reading: it hears where it goes on. */
+  /** The log no longer contains the client's position. Notifies the client of where reading continues. */
   #moveByItself(owned: OwnedPartition, offset: number): void {
     this.#breakOff(owned);
     this.#seeks.set(owned, { correlationId: BY_ITSELF, arrived: new Map(), open: 1 });
     this.#arrive(owned, offset);
   }
 
-  /** A partition of a seek is where it is to go on. */
+  /** Records the resolved target of one partition in a seek. */
   #arrive(owned: OwnedPartition, offset: number, leaderEpoch = -1): void {
     const seek = this.#seeks.get(owned) as Seek;
     owned.reading = 'stopped';
@@ -258,7 +258,7 @@ export class Reading {
     if (seek.open === 0) this.#announce(seek);
   }
 
-  /** The partition is lost, or another seek has it: the seek does not wait for it. */
+  /** Removes a partition from its seek, because it was lost or another seek has superseded this one. */
   leaveSeek(owned: OwnedPartition): void {
     const seek = this.#seeks.get(owned);
     if (seek === undefined) return;
@@ -268,7 +268,7 @@ export class Reading {
     if (seek.open === 0) this.#announce(seek);
   }
 
-  /** From here on the seek is in force. Until here what was acknowledged stands, and is committed as what it is. */
+  /** The seek takes effect here. Earlier acknowledgements remain valid, and are committed as ordinary progress. */
   #announce({ correlationId, arrived }: Seek): void {
     for (const [owned, position] of arrived) {
       this.#seeks.delete(owned);
@@ -297,13 +297,15 @@ export class Reading {
     else this.locate(owned, autoOffsetReset);
   }
 
-  /** The log's start if the position is below it. Else the log has become shorter, and reading goes on at its end. */
+  /**
+   * Moves to the log start if the position is below it. Otherwise the log was truncated, and reading moves to its end.
+   */
   #locateNearest(owned: OwnedPartition): void {
     this.locate(owned, 'earliest');
     this.#sides.set(owned, owned.generation);
   }
 
-  /** Nothing is fetched, and the client is told why. */
+  /** Stops fetching, and reports the error to the client. */
   stop(owned: OwnedPartition, error: BarnabasError): void {
     this.#endFetch(owned);
     owned.reading = 'stopped';
@@ -314,7 +316,7 @@ export class Reading {
     this.#state.send(partitionErrorMessage(owned, error));
   }
 
-  /** There is nothing committed, and the client wants to say itself where to begin. */
+  /** There is no committed offset, and the client has chosen to set the start position itself. */
   stopWithoutPosition(owned: OwnedPartition): void {
     const { topic, partition } = owned;
     this.stop(
@@ -328,7 +330,7 @@ export class Reading {
   }
 }
 
-/** Another leader, or another try, may do. */
+/** Whether a new leader or a retry may succeed. */
 function mayPass({ retriable, action }: BarnabasError): boolean {
   if (action === 'retry-briefly') return false;
   return retriable || action === 'refresh-metadata' || action === 'retry-elsewhere' || action === 'back-off';

@@ -13,12 +13,12 @@ export class SessionState {
   readonly byGeneration = new Map<number, OwnedPartition>();
   readonly credits: Credits;
   memberEpoch = 0;
-  /** The client has ended its side, or was too slow: nothing more is pushed. */
+  /** The client has closed its side or was too slow, so nothing more is pushed. */
   isClosing = false;
   #effects: Effect[] = [];
   #generations = 0;
   #unacknowledgedRecords = 0;
-  /** When the client has last said something, or got the first record after it had none. */
+  /** When the client last sent a message, or received a record while it had none outstanding. */
   lastSignMs = 0;
 
   constructor(readonly settings: SubscriptionSettings) {
@@ -56,7 +56,7 @@ export class SessionState {
     return effects;
   }
 
-  /** What comes under an earlier generation is dropped from now on. */
+  /** Starts a new generation. Results from earlier generations are dropped from now on. */
   newGeneration(owned: OwnedPartition): number {
     this.endGeneration(owned);
     owned.generation = ++this.#generations;
@@ -69,7 +69,7 @@ export class SessionState {
     owned.generation = 0;
   }
 
-  /** The client has it, and its credit is taken. */
+  /** Records that the parcel was sent and its credit consumed. */
   pushed(owned: OwnedPartition, parcel: Parcel, nowMs: number): void {
     if (this.#unacknowledgedRecords === 0) this.lastSignMs = nowMs;
     owned.pushedUntil = parcel.nextOffset;
@@ -81,7 +81,7 @@ export class SessionState {
     this.#settle(owned.unacknowledged.acknowledge(offset));
   }
 
-  /** The client will not acknowledge what was pushed of it, and what is held will not be pushed. */
+  /** The client will not acknowledge the partition's pushed records, and its held records will not be pushed. */
   forgetPushed(owned: OwnedPartition): void {
     this.#settle(owned.unacknowledged.clear());
     this.dropHeld(owned, () => true);

@@ -35,9 +35,9 @@ import type {
   TopicPartition,
 } from './types.js';
 
-/** How long the last commit of a client that leaves may take. */
+/** The timeout for the final commit of a leaving client. */
 const LAST_COMMIT_MS = 5_000;
-/** Text that is kept for each partition. */
+/** The maximum length of the commit metadata for each partition. */
 const MAX_METADATA_LENGTH = 32_768;
 
 export class Subscription {
@@ -60,7 +60,7 @@ export class Subscription {
     return this.#state.takeEffects();
   }
 
-  /** There is something to do; `nextPush` too may have made it. */
+  /** Whether effects are pending. `nextPush` can also produce them. */
   get hasEffects(): boolean {
     return this.#state.hasEffects;
   }
@@ -73,7 +73,7 @@ export class Subscription {
     return push;
   }
 
-  /** The client is to be read from no further for now: too much of what it asked for is open. */
+  /** Whether reading from the client must pause because it has too many pending requests. */
   get isBusy(): boolean {
     return this.#commits.isBusy;
   }
@@ -86,7 +86,7 @@ export class Subscription {
     return [...this.#state.partitions];
   }
 
-  /** Whether anybody waits for what is fetched or looked up under it. */
+  /** Whether the results of a fetch or lookup with this generation are still needed. */
   isCurrent(generation: number): boolean {
     return this.#state.byGeneration.has(generation);
   }
@@ -107,14 +107,14 @@ export class Subscription {
     this.#state.send(joinedMessage(identity));
   }
 
-  /** Another member has the client's instance id still: the client hears why it hears nothing else. */
+  /** Another member still holds the client's instance id. Tells the client why it is waiting. */
   waiting({ errorName, message, facts }: BarnabasError): void {
     const { maxPollIntervalMs } = this.#state.settings;
     const what = `${message}. This stream waits for that, at most ${maxPollIntervalMs} ms (max_poll_interval_ms)`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
   }
 
-  /** The group goes on with what the client subscribed to before. */
+  /** A subscription change was rejected. The group keeps the client's previous subscription. */
   changeRefused({ errorName, message, facts }: BarnabasError): void {
     const what = `${message}. The subscription is as it was before the change`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
@@ -127,7 +127,7 @@ export class Subscription {
     if (!this.#hasLeft) this.#state.send(missingTopicMessage(topic, error));
   }
 
-  /** The member's epoch has moved, and nothing else. */
+  /** Only the member epoch has changed. */
   epochMoved(memberEpoch: number): void {
     if (memberEpoch === this.#state.memberEpoch) return;
     this.#state.memberEpoch = memberEpoch;
@@ -150,7 +150,7 @@ export class Subscription {
     this.#proceed(nowMs);
   }
 
-  /** Leaders have changed, or partitions were given: the client hears which no node can read now. */
+  /** Notifies the client of unavailable partitions, after a leader change or a new assignment. */
   tellOutages(outageOf: (partition: TopicPartition) => BarnabasError | undefined): void {
     if (!this.#hasLeft) this.#reading.tellOutages(outageOf);
   }
@@ -170,13 +170,13 @@ export class Subscription {
   }
 
   committed(commitId: number, outcomes: CommitOutcomes | BarnabasError, nowMs: number): void {
-    // What the client has said meanwhile is still to be read.
+    // The client may have sent messages that have not been read yet.
     if (this.isBusy) this.#state.lastSignMs = nowMs;
     this.#commits.settled(commitId, outcomes, nowMs);
     this.#proceed(nowMs);
   }
 
-  /** Throws INVALID_REQUEST where the stream is not to go on. */
+  /** Throws INVALID_REQUEST if the stream must end. */
   request({ request }: v1.SubscribeRequest, nowMs: number): void {
     if (this.#state.isClosing) return;
     this.#state.lastSignMs = nowMs;
@@ -184,7 +184,7 @@ export class Subscription {
     this.#proceed(nowMs);
   }
 
-  /** The client has said all that it will say, in good order: it leaves, when what it acknowledged is committed. */
+  /** The client has closed the stream cleanly. It leaves once its acknowledged offsets are committed. */
   clientClosed(nowMs: number): void {
     this.#close();
     this.#leaveAtMs = Math.min(this.#leaveAtMs, nowMs + LAST_COMMIT_MS);
@@ -209,7 +209,7 @@ export class Subscription {
   }
 
   get #pollDeadlineMs(): number {
-    // Nor is the client silent while it is not read.
+    // A client does not count as silent while reading from it is paused.
     if (this.#state.unacknowledgedRecords === 0 || this.#state.isClosing || this.isBusy) return Infinity;
     return this.#state.lastSignMs + this.#state.settings.maxPollIntervalMs;
   }
@@ -264,7 +264,7 @@ export class Subscription {
       const { topic, topicId, partition } = given;
       const position = positionOf(given);
       const owned = this.#state.partitions.find(given);
-      // What is committed is done with, as far as it was pushed.
+      // A commit also acknowledges the records, as far as they were pushed.
       const isPushed = position.offset >= 0 && position.offset <= (owned?.pushedUntil ?? -1);
       if (owned?.isTold === true && !this.#reading.isSeeking(owned) && isPushed) this.#advance(owned, position);
       return { topic, topicId, partition, position };
@@ -310,13 +310,13 @@ export class Subscription {
     for (const held of owned.held) held.isCommitted ||= held.parcel.nextOffset <= upTo;
     this.#assignment.settled(owned, error);
     if (error === undefined || owned.held.length === 0) return;
-    // Where it is not known whether it is committed, it is committed again. Where it is refused, it will not
-    // be pushed: reading goes back to where what is pushed ends, or those records would be skipped.
+    // If the outcome is unknown, commit again. If the commit was rejected, the held records will not be pushed, so
+    // reading rewinds to the end of the pushed records to avoid skipping them.
     if (error.action !== 'fix-request' && error.errorName !== 'STALE_MEMBER_EPOCH') return;
     this.#reading.takeBack(owned, error, nowMs);
   }
 
-  /** With delivery at most once: what may be pushed next is committed first. */
+  /** With at-most-once delivery: commits the position of the next records before they are pushed. */
   #goAhead(nowMs: number): void {
     this.#reading.hold();
     for (const owned of this.#state.partitions) {

@@ -12,29 +12,29 @@ export interface NamedPartition extends TopicPartition {
   readonly topicId?: string;
 }
 
-/** A recreated topic has the name of the deleted one, and another id; empty: not known, or not said. */
+/** A recreated topic has the same name as the deleted one but a new id. An empty id is unknown or unspecified. */
 export type IdentifiedPartition = GroupTopicPartition;
 
 export type { Position };
 
 export interface CreditAmount {
   readonly records: number;
-  /** Of keys, values and headers. */
+  /** The total size of keys, values and headers. */
   readonly bytes: number;
 }
 
 export interface SubscriptionSettings {
   /** Whether positions are committed after they were acknowledged, or before records are pushed. */
   readonly delivery: 'at-least-once' | 'at-most-once';
-  /** Whether what is acknowledged, and what is taken away, gives its credit back. */
+  /** Whether acknowledged and revoked records return their credit automatically. */
   readonly creditMode: 'by-ack' | 'explicit';
   readonly credit: CreditAmount;
   /** Undefined: only the client commits. */
   readonly autoCommitIntervalMs: number | undefined;
   readonly maxPollIntervalMs: number;
-  /** `nearest`, the default: begins as `latest`, and skips nothing that is there where a log has lost what was to be read. */
+  /** `nearest`, the default, starts like `latest`, but skips no retained records if the position goes out of range. */
   readonly autoOffsetReset: 'nearest' | 'latest' | 'earliest' | 'none';
-  /** What a client that resumes says it owns, and where it goes on. */
+  /** The partitions that a resuming client claims to own, with their positions. */
   readonly resumed: readonly (IdentifiedPartition & Position)[];
 }
 
@@ -48,9 +48,9 @@ export interface MemberIdentity {
 
 /** A partition that the member owns from now on. */
 export interface Assigned extends IdentifiedPartition {
-  /** Undefined where nothing is committed; an error where that cannot be told. */
+  /** Undefined if no offset is committed; an error if the lookup failed. */
   readonly committed: Position | BarnabasError | undefined;
-  /** How often the group has gone back in it; undefined where that cannot be told. */
+  /** How often the group has rewound in this partition; undefined if unknown. */
   readonly rewinds: number | undefined;
   /** Nothing is committed, and the group had read a topic of this name that was deleted. */
   readonly isRecreated?: boolean;
@@ -62,39 +62,39 @@ export interface TakeLimits {
   readonly maxBytes: number;
 }
 
-/** Records that go to the client in one message; without any where only the position moves. */
+/** The records for one message to the client. Empty if only the position advances. */
 export interface Parcel extends CreditAmount {
   readonly nextOffset: number;
   readonly leaderEpoch: number;
-  /** What is written to the stream. */
+  /** The message to write to the stream. */
   readonly payload: unknown;
 }
 
-/** What came for a partition, and is cut into parcels as credit allows. */
+/** Data fetched for a partition, which is split into parcels as credit allows. */
 export interface FetchedRecords {
   /** Everything has been taken. */
   readonly isDone: boolean;
-  /** Throws what a batch is refused with. */
+  /** Throws if a batch is invalid. */
   take(limits: TakeLimits): Parcel;
 }
 
-/** What a look-up has found. */
+/** The result of an offset lookup. */
 export interface Located {
   readonly generation: number;
   readonly offset: number | BarnabasError;
 }
 
 export interface OffsetToCommit extends IdentifiedPartition, Position {
-  /** How often the group has gone back in the partition, this commit's own going back included; undefined: as before. */
+  /** How often the group has rewound in the partition, including this commit; undefined if unchanged. */
   readonly rewinds: number | undefined;
 }
 
-/** One for each offset of a commit, in its order; undefined: it is committed. */
+/** One outcome per offset of a commit, in the same order. Undefined means success. */
 export type CommitOutcomes = readonly (BarnabasError | undefined)[];
 
 export type ServerMessage = NonNullable<v1.SubscribeResponse['response']>;
 
-/** What is to be done, in order. */
+/** An action for the driver. Effects must be executed in order. */
 export type Effect =
   | { readonly kind: 'send'; readonly message: ServerMessage }
   | {
@@ -105,9 +105,9 @@ export type Effect =
       readonly leaderEpoch: number;
     }
   | { readonly kind: 'stop-fetch'; readonly generation: number }
-  /** Fetched records are not needed any more. */
+  /** Releases fetched records that are no longer needed. */
   | { readonly kind: 'drop'; readonly records: FetchedRecords }
-  /** Where a log begins or ends; answered by `located`. */
+  /** Looks up log start or end offsets. The result is passed to `located`. */
   | {
       readonly kind: 'locate';
       readonly partition: IdentifiedPartition;

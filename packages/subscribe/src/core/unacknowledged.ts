@@ -13,7 +13,7 @@ interface Pushed {
   readonly bytes: number;
 }
 
-/** Beyond this many messages they are counted as one: a client may go without acknowledging for long. */
+/** Messages beyond this count are merged into one entry, since a client may not acknowledge for a long time. */
 const MAX_MESSAGES = 1_024;
 const NOTHING: CreditAmount = { records: 0, bytes: 0 };
 
@@ -37,7 +37,7 @@ export class Unacknowledged {
     this.#messages.push({ nextOffset, records: records + (last?.records ?? 0), bytes: bytes + (last?.bytes ?? 0) });
   }
 
-  /** All below `offset` is done with. Returns what that was. */
+  /** Acknowledges all records below `offset`. Returns their credit. */
   acknowledge(offset: number): CreditAmount {
     let records = 0;
     let bytes = 0;
@@ -59,7 +59,7 @@ export class Unacknowledged {
     return { records, bytes };
   }
 
-  /** All of it is void. Returns what it was. */
+  /** Discards all entries. Returns their credit. */
   clear(): CreditAmount {
     if (this.#messages.length === 0) return NOTHING;
     const all = { records: this.#records, bytes: this.#bytes };

@@ -23,7 +23,7 @@ export interface RoutedSharesParts {
 
 const MAX_GROUPS = 1_000;
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** The rest of the caller's time is for the answer's way back. */
+/** The rest of the caller's time is left for the response to reach it. */
 const TIME_SHARE = 0.8;
 
 export class RoutedShares {
@@ -65,7 +65,7 @@ export class RoutedShares {
       this.#ask(request.state?.groupId ?? '', context, (stub, options) => stub.writeShareGroupState(request, options)),
   };
 
-  /** Clients go on at another node. */
+  /** Ends all streams. Their clients resume on another node. */
   stop(error: BarnabasError): void {
     this.#refusal = error;
     for (const relay of [...this.#relays]) relay.stop(error);
@@ -77,7 +77,7 @@ export class RoutedShares {
     throw new BarnabasError('NOT_COORDINATOR', 'a gateway coordinates no share groups');
   }
 
-  /** One call to the coordinator of one group; a refusal is an answer. */
+  /** Calls the coordinator of one group. An error is returned as a response. */
   async #ask<T extends { readonly error: v1.Error | undefined }>(
     groupId: string,
     context: CallContext,
@@ -125,7 +125,7 @@ export class RoutedShares {
     return { groups: await Promise.all(groupIds.map(remove)) };
   }
 
-  /** Groups move with their coordinators: one that is met twice is of the later answer. */
+  /** Groups move with their coordinators. If a group is listed twice, the later response wins. */
   async #list(context: CallContext): Promise<v1.ListShareGroupsResponse> {
     const { router } = this.parts;
     const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);

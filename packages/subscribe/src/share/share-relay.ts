@@ -11,7 +11,7 @@ import type { CallContext, MessageStream } from '@barnabas/rpc';
 type Client = MessageStream<v1.ShareConsumeRequest, v1.ShareConsumeResponse>;
 type Coordinator = MessageStream<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
 
-/** For the coordinator to be found and to take the consumer in. */
+/** The timeout for finding the coordinator and for it to accept the consumer. */
 const START_MS = 15_000;
 const RETRY_MS = 100;
 
@@ -37,7 +37,7 @@ export class ShareRelay {
     });
   }
 
-  /** The node stops: that is no fault of the records that the consumer holds. */
+  /** Called on node shutdown, which must not count against the records that the consumer holds. */
   stop(error: BarnabasError): void {
     this.#coordinator?.end();
     this.#coordinator = undefined;
@@ -83,7 +83,7 @@ export class ShareRelay {
     if (this.#hasClientEnded) stream.end();
   }
 
-  /** The leader of the group's partition; the topic is made where it is missing. */
+  /** Finds the leader of the group's partition, and creates the topic if it is missing. */
   async #find(groupId: string): Promise<LeaderEndpoint> {
     const { router } = this;
     for (;;) {
@@ -100,7 +100,7 @@ export class ShareRelay {
     }
   }
 
-  /** Makes the topic in which share groups are kept: a broker does so when it is asked for a group. */
+  /** Creates the topic that stores share groups. A broker does so when it is asked about a group. */
   async #makeTopic(groupId: string, timeoutMs: number): Promise<void> {
     const place = { topic: SHARE_GROUP_STATE_TOPIC, id: groupId };
     await callCoordinator(this.router, place, timeoutMs, async (channel, options) => {

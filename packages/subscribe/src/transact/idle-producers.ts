@@ -20,7 +20,7 @@ interface Idle extends CachedProducer {
 }
 
 export class IdleProducers {
-  /** By transactional id and time-out, the one that was used longest ago first. */
+  /** Keyed by transactional id and timeout, least recently used first. */
   readonly #idle = new Map<string, Idle>();
 
   constructor(private readonly timers: Timers) {}

@@ -44,7 +44,7 @@ export class TransactSession {
     });
   }
 
-  /** Aborts what is open. */
+  /** Aborts the open transaction. */
   stop(error: BarnabasError): void {
     if (!this.#isOver) this.#end(error);
   }
@@ -57,7 +57,7 @@ export class TransactSession {
   #end(error: BarnabasError | undefined): void {
     this.#isOver = true;
     this.#stream.end(error);
-    // A commit that is under way goes on.
+    // A commit that is in progress continues.
     void this.#turn.then(async () => {
       await this.#parts.transaction.close();
       this.#parts.onClosed();
