@@ -1,6 +1,6 @@
 /**
- * Kafka's access rules as requests and the metadata log have them: their words, their key, and which rules a filter
- * means. What they allow, packages/metadata decides.
+ * Kafka ACLs as represented in requests and the metadata log: their types, keys and filter matching. Authorization
+ * decisions are made in packages/metadata.
  */
 
 export const RESOURCE_TYPES = ['TOPIC', 'GROUP', 'CLUSTER', 'TRANSACTIONAL_ID'] as const;
@@ -37,17 +37,17 @@ export interface AccessRule {
   readonly allow: boolean;
 }
 
-/** As the metadata log has a rule: its key; ALLOW or DENY is the value. */
+/** Returns an ACL's key in the metadata log. The corresponding value is ALLOW or DENY. */
 export function ruleKey(rule: Omit<AccessRule, 'allow'>): string {
   const { resourceType, patternType, resourceName, principal, host, operation } = rule;
   return JSON.stringify([resourceType, patternType, resourceName, principal, host, operation]);
 }
 
-/** What is left out matches every rule. */
+/** Selects ACLs. An omitted field matches every ACL. */
 export interface AccessRuleFilter {
   readonly resourceType?: string | undefined;
   readonly resourceName?: string | undefined;
-  /** MATCH: the rules that hold for a resource with the name, whatever pattern they have. */
+  /** MATCH selects all ACLs that apply to the named resource, regardless of their pattern type. */
   readonly patternType?: string | undefined;
   readonly principal?: string | undefined;
   readonly host?: string | undefined;

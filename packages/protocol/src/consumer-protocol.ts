@@ -1,17 +1,18 @@
 /**
- * What consumers tell each other in Kafka's classic group protocol (ConsumerProtocolSubscription and -Assignment):
- * opaque to coordinators there, and read here to show groups, and to let Barnabas assign.
+ * The consumer messages of Kafka's classic group protocol (ConsumerProtocolSubscription and
+ * ConsumerProtocolAssignment). Kafka's coordinators treat them as opaque. Barnabas parses them to describe groups and
+ * to compute assignments.
  */
 import { BarnabasError } from './errors.js';
 import type { KafkaReader, KafkaWriter } from './kafka-wire.js';
 
-/** Topics with something for each partition, as most requests have them. */
+/** A topic with one entry per partition, as in most requests. */
 export interface OfTopic<T> {
   readonly topic: string;
   readonly partitions: readonly T[];
 }
 
-/** `partition` ends what it reads, where that is a structure. */
+/** Reads an array of topics. If a partition entry is a struct, `partition` must also read its end. */
 export function readTopics<T>(reader: KafkaReader, partition: () => T): OfTopic<T>[] {
   return reader.array(() => {
     const topic = { topic: reader.string(), partitions: reader.array(partition) };
@@ -24,10 +25,10 @@ export function writeTopics<T>(writer: KafkaWriter, topics: readonly OfTopic<T>[
   writer.array(topics, ({ topic, partitions }) => void writer.string(topic).array(partitions, partition).end());
 }
 
-/** What a consumer says when it joins a group. */
+/** The subscription that a consumer sends when it joins a group. */
 export interface Subscription {
   readonly topics: readonly string[];
-  /** What it goes on reading while the group is rebalanced. */
+  /** The partitions that the consumer keeps reading during the rebalance. */
   readonly owned: readonly OfTopic<number>[];
 }
 

@@ -1,20 +1,22 @@
 /**
- * Where groups and transactional ids live: the topic, and which of its partitions one belongs to. The leader of
- * that partition is the coordinator. Brokers, gateways and clients ask this one function, as Kafka's
- * tools do theirs, so that all of them agree.
+ * Maps groups and transactional ids to a partition of their internal topic. That partition's leader is their
+ * coordinator. Brokers, gateways and clients all use this function, so they always agree.
  */
 import { assert } from '@barnabas/common';
 
-/** The internal topic that remembers groups and what they have committed (Kafka's name for it). */
+/** The internal topic that stores groups and their committed offsets. Named as in Kafka. */
 export const CONSUMER_OFFSETS_TOPIC = '__consumer_offsets';
 
-/** The internal topic that remembers transactional ids and their transactions (Kafka's name for it). */
+/** The internal topic that stores transactional ids and their transactions. Named as in Kafka. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state';
 
-/** The internal topic that remembers share groups and what they are done with (Kafka's name for it). */
+/** The internal topic that stores share groups and their delivery progress. Named as in Kafka. */
 export const SHARE_GROUP_STATE_TOPIC = '__share_group_state';
 
-/** Java's `String.hashCode`, made positive as Kafka does, modulo the partitions. */
+/**
+ * Returns the coordinator partition for an id: Java's `String.hashCode`, made positive as in Kafka, modulo the
+ * partition count.
+ */
 export function coordinatorPartition(id: string, partitions: number): number {
   assert(partitions > 0, 'the topic of a coordinator has partitions');
   let hash = 0;

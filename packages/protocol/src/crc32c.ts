@@ -1,6 +1,6 @@
 /**
- * CRC32C (Castagnoli), the checksum of record batches. Native code for large input; for small input
- * the call into it costs more than a table look-up per byte (the two meet near NATIVE_FROM_BYTES).
+ * CRC32C (Castagnoli), the record batch checksum. Large inputs use native code. Small inputs use a lookup table,
+ * because the native call costs more below about NATIVE_FROM_BYTES.
  */
 import { crc32c as nativeCrc32c } from '@node-rs/crc32';
 
@@ -20,7 +20,7 @@ function makeTable(): Uint32Array {
   return table;
 }
 
-/** CRC32C in JavaScript; exported so that a test can compare both ways on every length. */
+/** CRC32C in JavaScript. Exported so that tests can compare both implementations at every length. */
 export function crc32cByTable(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed;
   for (let index = 0; index < bytes.length; index++) {
@@ -29,7 +29,7 @@ export function crc32cByTable(bytes: Uint8Array, seed = 0): number {
   return ~crc >>> 0;
 }
 
-/** CRC32C of `bytes`, continuing from `seed`, the CRC of what came before; an unsigned 32-bit number. */
+/** Returns the CRC32C of `bytes` as an unsigned 32-bit integer. `seed` is the CRC of any preceding data. */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   return bytes.length < NATIVE_FROM_BYTES ? crc32cByTable(bytes, seed) : nativeCrc32c(bytes, seed);
 }

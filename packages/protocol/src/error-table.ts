@@ -1,17 +1,17 @@
 /**
- * The one table of errors: Kafka's name and number, what the client should do, whether sending the
- * same request again may succeed, and the gRPC status when the whole call failed for this reason.
+ * The error table. Each entry gives Kafka's name and code, the action a client should take, whether the error is
+ * retriable, and the gRPC status to use when it fails an entire call.
  *
- * Grouped by what a client does. Names and numbers are those of
- * `org.apache.kafka.common.protocol.Errors` and of the proto enum barnabas.v1.ErrorCode, which a
- * test compares with this table; numbers from 1000 on are errors that Kafka does not have. Nothing else in the code base decides what an error means.
+ * Entries are grouped by client action. Names and codes match `org.apache.kafka.common.protocol.Errors` and the proto
+ * enum barnabas.v1.ErrorCode, which a test compares with this table. Codes from 1000 up do not exist in Kafka. This
+ * table is the only place that defines what an error means.
  *
- * What is retriable in Kafka is so here, but for ELECTION_NOT_NEEDED: the next answer is the same. Retriable
- * only here, because another node or a later attempt may serve: BROKER_NOT_AVAILABLE, STALE_CONTROLLER_EPOCH,
- * OPERATION_NOT_ATTEMPTED and NEW_LEADER_ELECTED.
+ * Errors that are retriable in Kafka are retriable here, except ELECTION_NOT_NEEDED, for which a retry gets the same
+ * response. These are retriable only here, because another node or a later attempt may succeed: BROKER_NOT_AVAILABLE,
+ * STALE_CONTROLLER_EPOCH, OPERATION_NOT_ATTEMPTED and NEW_LEADER_ELECTED.
  */
 
-/** What a client does about an error. It acts on this, never on the text. */
+/** The action that a client should take after an error. Clients rely on this, never on the message text. */
 export type ClientAction =
   | 'fix-request' // the same request fails again: change it
   | 'refresh-metadata' // ask for metadata again, then retry
@@ -43,9 +43,9 @@ export type GrpcStatusName =
   | 'INTERNAL';
 
 export interface ErrorEntry {
-  /** Kafka's number. */
+  /** Kafka's numeric error code. */
   readonly code: number;
-  /** The same request, sent again, may succeed. */
+  /** Whether retrying the same request may succeed. */
   readonly retriable: boolean;
   readonly action: ClientAction;
   readonly status: GrpcStatusName;
@@ -232,5 +232,5 @@ export const ERRORS = Object.freeze({
   }),
 });
 
-/** Kafka's name of an error; the proto enum's value without its prefix, NONE excluded. */
+/** A Kafka error name: any value of the proto enum except NONE, without its prefix. */
 export type ErrorName = keyof typeof ERRORS;

@@ -1,9 +1,9 @@
 /**
- * The error that every part of Barnabas throws, sends and receives, and its way over the wire.
- * What each name means stands in error-table.ts and nowhere else.
+ * The error type that all of Barnabas throws, sends and receives, and its wire encoding. error-table.ts defines the
+ * meaning of each error name.
  *
- * Not for broken invariants: those are InvariantErrors of @barnabas/common, which no client sees
- * and no handler turns into an answer.
+ * Invariant violations use InvariantError from @barnabas/common instead. Those never reach a client, and no handler
+ * converts them to a response.
  */
 import type { Facts } from '@barnabas/common';
 import { ERRORS } from './error-table.js';
@@ -13,17 +13,17 @@ const NAMES_BY_CODE: ReadonlyMap<number, ErrorName> = new Map(
   (Object.keys(ERRORS) as ErrorName[]).map((name) => [ERRORS[name].code, name]),
 );
 
-/** A failure with a name from the table. `message` says what was wrong and what to do. */
+/** An error with a name from the error table. `message` describes the problem and the remedy. */
 export class BarnabasError extends Error {
   override readonly name = 'BarnabasError';
   readonly errorName: ErrorName;
-  /** Kafka's number. */
+  /** Kafka's numeric error code. */
   readonly code: number;
   readonly retriable: boolean;
   readonly action: ClientAction;
-  /** The gRPC status when a whole call fails for this reason. */
+  /** The gRPC status to use when this error fails an entire call. */
   readonly status: GrpcStatusName;
-  /** Numbers and names behind the message, for logs and tests. */
+  /** Structured details of the error, for logs and tests. */
   readonly facts: Facts | undefined;
 
   constructor(errorName: ErrorName, message: string, facts?: Facts, options?: { readonly cause?: unknown }) {
@@ -39,8 +39,8 @@ export class BarnabasError extends Error {
 }
 
 /**
- * An error that is an answer to a client: its place in the code is of no interest, and a server may make thousands in
- * a turn, when it loses the lead of as many partitions. It has no stack, which is most of an error's cost.
+ * Creates an error for a client response, without a stack trace. Capturing the stack is most of an error's cost, and a
+ * server that loses leadership of thousands of partitions creates that many errors in one event loop iteration.
  */
 export function refusal(errorName: ErrorName, message: string, facts?: Facts): BarnabasError {
   const { stackTraceLimit } = Error;
@@ -52,7 +52,7 @@ export function refusal(errorName: ErrorName, message: string, facts?: Facts): B
   }
 }
 
-/** A client has named a partition that the topic does not have. */
+/** Creates the error for a request that names a nonexistent partition of a topic. */
 export function noSuchPartition(
   { topic, partition }: { topic: string; partition: number },
   count: number,
@@ -64,23 +64,23 @@ export function noSuchPartition(
   );
 }
 
-/** The name for one of Kafka's numbers; undefined for 0 (no error) and for numbers not in the table. */
+/** Returns the name of a Kafka error code, or undefined for 0 (no error) and unknown codes. */
 export function errorNameOf(code: number): ErrorName | undefined {
   return NAMES_BY_CODE.get(code);
 }
 
-/** Whether a string, from a trailer for example, is a name in the table. */
+/** Whether a string, such as a gRPC trailer value, is a known error name. */
 export function isErrorName(name: string): name is ErrorName {
   return Object.hasOwn(ERRORS, name);
 }
 
-/** The wire's barnabas.v1.Error. */
+/** The wire form of an error, barnabas.v1.Error. */
 export interface ErrorMessage {
   code: number;
   message: string;
   currentLeader: CurrentLeader | undefined;
   conflict?: AppendConflict | undefined;
-  /** The fact `registryCode` of errors of SchemaService. */
+  /** The `registryCode` fact of a SchemaService error. */
   registryCode?: number | undefined;
   /** From the error table, for clients that have no copy of it. */
   retriable?: boolean | undefined;
@@ -89,21 +89,21 @@ export interface ErrorMessage {
 /** A server of an earlier version says no more than the code and its text. */
 type ReceivedError = Readonly<Pick<ErrorMessage, 'code' | 'message'> & Partial<ErrorMessage>>;
 
-/** Who leads a partition, as an error says that refuses a request for it (KIP-951). */
+/** A partition's current leader, as reported in the error for a rejected request (KIP-951). */
 export interface CurrentLeader {
   leaderId: number;
   leaderEpoch: number;
 }
 
-/** What the condition of a conditional append met, as APPEND_CONFLICT says. */
+/** The state that caused a conditional append to fail with APPEND_CONFLICT. */
 export interface AppendConflict {
-  /** The log end offset, or that of the key's last record; -1: the key has none. */
+  /** The log end offset, or the offset of the key's last record (-1 if the key has none). */
   actualOffset: number;
-  /** Which key of the condition, from 0; undefined: its end offset. */
+  /** The zero-based index of the key condition that failed, or undefined if the end offset condition failed. */
   keyIndex?: number | undefined;
 }
 
-/** An error as received. A code that this version does not know becomes UNKNOWN_SERVER_ERROR with the code as a fact. */
+/** Decodes a received error. An unknown code becomes UNKNOWN_SERVER_ERROR, with the code in `facts`. */
 export function errorFromProto(error: ReceivedError): BarnabasError {
   const name = errorNameOf(error.code);
   if (name !== undefined) return new BarnabasError(name, error.message || ERRORS[name].meaning, factsOf(error));
@@ -118,7 +118,7 @@ function factsOf({ currentLeader, conflict, registryCode }: ReceivedError): Fact
   return currentLeader && { leader: currentLeader.leaderId, leaderEpoch: currentLeader.leaderEpoch };
 }
 
-/** An error to send. */
+/** Converts an error to its wire form. */
 export function errorToProto(error: BarnabasError): ErrorMessage {
   const { code, message, facts, retriable } = error;
   const own = facts?.['registryCode'];
@@ -133,7 +133,7 @@ export function errorToProto(error: BarnabasError): ErrorMessage {
   };
 }
 
-/** What stood in the way of a conditional append; undefined for every error but APPEND_CONFLICT. */
+/** Returns the conflict details of an APPEND_CONFLICT error, or undefined for any other error. */
 export function conflictOf({ errorName, facts }: BarnabasError): AppendConflict | undefined {
   if (errorName !== 'APPEND_CONFLICT') return undefined;
   const { actualOffset, keyIndex } = facts ?? {};
@@ -152,7 +152,9 @@ const NAMES_A_LEADER: ReadonlySet<ErrorName> = new Set([
   'NOT_COORDINATOR',
 ]);
 
-/** The leader to ask instead, where the refusing node knew it: the facts `leader` and `leaderEpoch` of the error. */
+/**
+ * Returns the leader to retry with, from the error's `leader` and `leaderEpoch` facts, if the rejecting node knew it.
+ */
 export function currentLeaderOf({ errorName, facts }: BarnabasError): CurrentLeader | undefined {
   if (!NAMES_A_LEADER.has(errorName)) return undefined;
   const { leader, leaderEpoch } = facts ?? {};
@@ -161,8 +163,8 @@ export function currentLeaderOf({ errorName, facts }: BarnabasError): CurrentLea
 }
 
 /**
- * Whatever was caught, as a BarnabasError; anything without a name becomes UNKNOWN_SERVER_ERROR with
- * the original as its cause. A handler must let an InvariantError pass before it asks.
+ * Converts a caught value to a BarnabasError. Unrecognized values become UNKNOWN_SERVER_ERROR, with the original as the
+ * cause. Handlers must rethrow an InvariantError before calling this.
  */
 export function toBarnabasError(error: unknown): BarnabasError {
   if (error instanceof BarnabasError) return error;

@@ -1,16 +1,16 @@
 /**
- * Numbers as texts have them, whatever their digits: what a double holds is a number, larger whole numbers are bigint,
- * and the rest is an ExactNumber. Pure.
+ * Lossless parsing of numbers. A value becomes a number if a double can represent it, a bigint if it is a larger
+ * integer, and an ExactNumber otherwise. Pure.
  */
 
 let isAnyThere = false;
 
-/** False while this process has met no ExactNumber, and JSON.stringify is as good as any. */
+/** Whether this process has created an ExactNumber. Until it has, plain JSON.stringify is sufficient. */
 export const areExactNumbersThere = (): boolean => isAnyThere;
 
-/** A number whose digits a double does not hold. Calculated with, it is rounded; as text it is whole. */
+/** A number with more digits than a double can hold. It is rounded in arithmetic, but its string form is exact. */
 export class ExactNumber extends Number {
-  /** `text`: a number of JSON. */
+  /** `text` must be a JSON number. */
   constructor(readonly text: string) {
     super(text);
     isAnyThere = true;
@@ -25,20 +25,23 @@ export class ExactNumber extends Number {
   }
 }
 
-/** Of a number of JSON, such as -1.5e3. */
+/** Parses a JSON number, such as -1.5e3, without losing precision. */
 export function numberOf(text: string): number | bigint | ExactNumber {
   const value = Number(text);
   if (/^-?\d+$/.test(text)) return Number.isSafeInteger(value) ? value : BigInt(text);
   return calculableNumberOf(text);
 }
 
-/** The same for programs that calculate: a large whole number is an ExactNumber too, since bigint mixes with no other. */
+/**
+ * Like `numberOf`, but returns large integers as ExactNumber, because bigints cannot be mixed with numbers in
+ * arithmetic.
+ */
 export function calculableNumberOf(text: string): number | ExactNumber {
   const value = Number(text);
   return digitsOf(String(value)) === digitsOf(text) ? value : new ExactNumber(text);
 }
 
-/** The value as a double, if that rounds nothing: 0.10000000000000001 is how some programs write the double 0.1. */
+/** Returns the value as a double if no precision is lost. Some programs print the double 0.1 as 0.10000000000000001. */
 export function asDouble(value: unknown): number | undefined {
   if (typeof value === 'number') return value;
   if (typeof value === 'bigint') return BigInt(Number(value)) === value ? Number(value) : undefined;
@@ -49,7 +52,7 @@ export function asDouble(value: unknown): number | undefined {
   return digitsOf(double.toPrecision(length)) === digitsOf(value.text) ? double : undefined;
 }
 
-/** Of a number with 32 bits, as others show it: 0.1, and not 0.10000000149011612, which is the same float. */
+/** Returns a 32-bit float as it is usually displayed: 0.1 instead of the equivalent 0.10000000149011612. */
 export function numberOfFloat(float: number): number {
   if (!Number.isFinite(float) || Number.isSafeInteger(float)) return float;
   for (let digits = 6; digits < 9; digits++) {

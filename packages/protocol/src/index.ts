@@ -1,5 +1,8 @@
 /// <reference types="node" preserve="true" />
-/** Messages generated from proto/: the public API as v1, the services' own as internal, those that KEDA asks with as keda, OpenTelemetry's as otlp. */
+/**
+ * Messages generated from proto/: `v1` (public API), `internal` (between services), `keda` (KEDA) and `otlp`
+ * (OpenTelemetry).
+ */
 export * as v1 from './messages/v1.js';
 export * as internal from './messages/internal.js';
 export * as keda from './gen/externalscaler/external_scaler.js';

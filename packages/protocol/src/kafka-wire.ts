@@ -1,7 +1,8 @@
 /**
- * The primitive types of Kafka's protocol (kafka.apache.org/protocol): big-endian numbers; texts and arrays behind their
- * length, which in "flexible" versions is an unsigned varint that counts from one, with 0 for null. There each structure
- * ends with tagged fields too: after `flexible()` the same calls read and write that form, and `end` the tagged fields.
+ * The primitive types of the Kafka protocol (kafka.apache.org/protocol): big-endian numbers, and length-prefixed
+ * strings and arrays. In flexible versions, a length is an unsigned varint holding the length plus one (0 means null),
+ * and each struct ends with tagged fields. After `flexible()`, the same methods use that encoding, and `end` handles
+ * the tagged fields.
  */
 import { BarnabasError } from './errors.js';
 
@@ -85,7 +86,7 @@ export class KafkaWriter {
     return this.#length(value.length).raw(value);
   }
 
-  /** In the form of flexible versions, whichever this message has. */
+  /** Writes a compact string, whether or not the message version is flexible. */
   compactString(value: string): this {
     const length = Buffer.byteLength(value);
     return this.unsigned(length + 1).#text(value, length);
@@ -103,12 +104,12 @@ export class KafkaWriter {
     return this;
   }
 
-  /** An id in base64url; empty: none. */
+  /** Writes a UUID given in base64url. An empty string means no id. */
   uuid(value: string): this {
     return this.raw(Buffer.concat([Buffer.from(value, 'base64url')], UUID_BYTES));
   }
 
-  /** A structure that may be null, in flexible versions. */
+  /** Writes a nullable struct, as used in flexible versions. */
   nullable<T>(value: T | undefined, write: (value: T) => void): this {
     if (value === undefined) return this.int8(-1);
     this.int8(1);
@@ -116,12 +117,12 @@ export class KafkaWriter {
     return this;
   }
 
-  /** A structure is complete. */
+  /** Ends a struct. */
   end(): this {
     return this.#isFlexible ? this.tags() : this;
   }
 
-  /** A structure is complete, and has these tagged fields, by their numbers and in their order. */
+  /** Ends a struct with the given tagged fields, keyed and ordered by tag number. */
   endWith(fields: ReadonlyMap<number, (writer: KafkaWriter) => void>): this {
     this.unsigned(fields.size);
     for (const [tag, write] of fields) {
@@ -133,7 +134,7 @@ export class KafkaWriter {
     return this;
   }
 
-  /** No tagged fields. */
+  /** Writes an empty set of tagged fields. */
   tags(): this {
     return this.int8(0);
   }
@@ -187,7 +188,7 @@ export class KafkaWriter {
   }
 }
 
-/** Throws CORRUPT_MESSAGE where a message ends too early or contradicts itself. */
+/** Reads Kafka protocol primitives. Throws CORRUPT_MESSAGE if a message is truncated or inconsistent. */
 export class KafkaReader {
   #at = 0;
   #isFlexible = false;
@@ -251,13 +252,13 @@ export class KafkaReader {
     return this.text(Math.max(0, this.unsigned() - 1));
   }
 
-  /** In base64url; empty: none. */
+  /** Reads a UUID as base64url. An empty string means no id. */
   uuid(): string {
     const bytes = this.raw(UUID_BYTES);
     return bytes.equals(NO_UUID) ? '' : bytes.toString('base64url');
   }
 
-  /** A view. */
+  /** Reads a byte array as a view, without copying. */
   bytes(): Buffer {
     const length = this.#length();
     return length < 0 ? Buffer.alloc(0) : this.raw(length);
@@ -281,12 +282,12 @@ export class KafkaReader {
     return this.#items(this.unsigned() - 1, read);
   }
 
-  /** A structure has been read. */
+  /** Reads the end of a struct. */
   end(): void {
     if (this.#isFlexible) this.tags();
   }
 
-  /** Skips tagged fields: none that is read here has a meaning. */
+  /** Skips tagged fields, none of which this reader interprets. */
   tags(): void {
     for (let left = this.unsigned(); left > 0; left--) {
       this.unsigned();
@@ -324,13 +325,13 @@ function corrupt(why: string): BarnabasError {
 
 // Programs may have readers and writers of their own, which lack what came later: so that is no part of the classes' face.
 
-/** What is written, in order: long bytes are not copied. */
+/** Returns the written buffers in order. Large byte arrays are not copied. */
 export const piecesOf = (writer: KafkaWriter): readonly Buffer[] => writer['pieces']();
 
-/** In the form of versions that are not flexible, whichever the message has. */
+/** Writes a non-compact string, whether or not the message version is flexible. */
 export const writePlainString = (writer: KafkaWriter, value: string): KafkaWriter => writer['plainString'](value);
 
-/** Of so many bytes. */
+/** Reads a string of `length` bytes. */
 export const readText = (reader: KafkaReader, length: number): string => reader['text'](length);
 
 export const readUint16 = (reader: KafkaReader): number => reader['uint16']();

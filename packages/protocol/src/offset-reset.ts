@@ -1,4 +1,4 @@
-/** Where readers begin that have no position, as texts: `by_duration:PT1H` of Kafka (KIP-1106), and what share groups have. */
+/** String forms of offset reset policies: Kafka's `by_duration:PT1H` (KIP-1106), and the policy of a share group. */
 import * as v1 from './messages/v1.js';
 
 export type ShareReset = 'earliest' | 'latest' | `by_duration:${string}`;
@@ -7,13 +7,13 @@ const BY_DURATION = /^by_duration:P(?=\d|T\d)(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:
 /** A day, an hour, a minute and a second, in milliseconds. */
 const UNITS = [86_400_000, 3_600_000, 60_000, 1_000];
 
-/** In milliseconds; undefined for a text that has none. */
+/** Returns a reset policy's duration in milliseconds, or undefined if it has none. */
 export function resetDurationOf(reset: string): number | undefined {
   const parts = BY_DURATION.exec(reset)?.slice(1);
   return parts?.reduce((sum, part = '0', index) => sum + Number(part) * (UNITS[index] ?? 0), 0);
 }
 
-/** The other way round: `by_duration:PT1H30M`. */
+/** Formats a duration as a reset policy, such as `by_duration:PT1H30M`. */
 export function byDuration(ms: number): `by_duration:${string}` {
   let left = ms;
   const [days, hours, minutes] = UNITS.slice(0, -1).map((unit) => {
@@ -41,7 +41,7 @@ export function shareResetToProto(reset: ShareReset): Fields {
   return { autoOffsetReset: v1.ShareOffsetReset.BY_DURATION, autoOffsetResetDurationMs };
 }
 
-/** Undefined where nothing is set. */
+/** Returns a share group's reset policy, or undefined if none is set. */
 export function shareResetOf({ autoOffsetReset, autoOffsetResetDurationMs = 0 }: Fields): ShareReset | undefined {
   switch (autoOffsetReset) {
     case v1.ShareOffsetReset.UNSPECIFIED:

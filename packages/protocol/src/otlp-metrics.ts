@@ -1,20 +1,23 @@
 /**
- * Metrics as Kafka's clients push them (KIP-714): OpenTelemetry's MetricsData, of which only names and numbers are read
- * (opentelemetry/proto/metrics/v1/metrics.proto).
+ * Decodes the metrics that Kafka clients push (KIP-714). Only names and numeric values are read from OpenTelemetry's
+ * MetricsData (opentelemetry/proto/metrics/v1/metrics.proto).
  */
 import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from './errors.js';
 
 export interface OtlpMetric {
   readonly name: string;
-  /** Of points that say of what they are, such as a topic, the sum; of a gauge those are left out, and what is no number. */
+  /**
+   * The metric's value. Data points with attributes, such as a topic, are summed, except in gauges, where they are
+   * omitted. Non-numeric values are omitted too.
+   */
   readonly value: number;
 }
 
 type Reader = protobuf.Reader;
 type Fields = Readonly<Record<number, (reader: Reader, end: number) => void>>;
 
-/** Throws INVALID_REQUEST for what is no such message. */
+/** Decodes a MetricsData message. Throws INVALID_REQUEST if it is malformed. */
 export function readOtlpMetrics(bytes: Uint8Array): OtlpMetric[] {
   const found: OtlpMetric[] = [];
   const reader = protobuf.Reader.create(bytes);

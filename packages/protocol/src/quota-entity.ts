@@ -1,10 +1,12 @@
 /**
- * Whose quota it is: a user, a client id, both together, or an address; each by name, or as the default of all that
- * have no quota of their own. Requests and the metadata log name an entity by a path, as Kafka does:
- * `users/ann/clients/web`, names percent-encoded, `<default>` for the default.
+ * Quota entities: a user, a client id, both combined, or an IP address. Each is either named or the default for those
+ * without their own quota. As in Kafka, requests and the metadata log identify an entity by a path such as
+ * `users/ann/clients/web`, with percent-encoded names and `<default>` for the default.
  */
 
-/** A part that is null is the default; one that is absent does not matter. */
+/**
+ * The entity that a quota applies to. A null component means the default, and an omitted one is not part of the entity.
+ */
 export interface QuotaEntity {
   /** The principal's name, without `User:`. */
   readonly user?: string | null | undefined;
@@ -16,7 +18,7 @@ export const QUOTA_DEFAULT = '<default>';
 
 const encoded = (name: string | null): string => (name === null ? QUOTA_DEFAULT : encodeURIComponent(name));
 
-/** Undefined for an entity without parts, or with an address beside another part: there are no such quotas. */
+/** Returns an entity's path, or undefined if the entity is empty or combines an IP address with another component. */
 export function quotaPath({ user, clientId, ip }: QuotaEntity): string | undefined {
   const parts: string[] = [];
   if (user !== undefined) parts.push(`users/${encoded(user)}`);

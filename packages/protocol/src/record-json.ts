@@ -1,6 +1,6 @@
 /**
- * Records as lines of JSON, written and read back without loss: what `barnabas consume --format json` prints, and what the
- * gateway's HTTP API gives and takes.
+ * Lossless conversion between records and JSON lines, the format of `barnabas consume --format json` and of the
+ * gateway's HTTP API.
  */
 import { isUtf8 } from 'node:buffer';
 import { TIME_FORMS, parseTime } from '@barnabas/common/text';
@@ -15,11 +15,14 @@ export interface InputRecord {
   readonly value: Buffer | null;
   readonly headers?: readonly InputHeader[];
   readonly partition?: number;
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   readonly timestamp?: number;
 }
 
-/** A line is no record. The message says why and what to do; the reader of lines adds which line it is. */
+/**
+ * Thrown for a line that is not a valid record. The message gives the cause and remedy, and the caller adds the line
+ * number.
+ */
 export class RecordInputError extends Error {
   override readonly name = 'RecordInputError';
 }
@@ -130,14 +133,14 @@ function wholeNumber(name: string, value: unknown, max: number): number {
   throw new RecordInputError(`has ${shortenedJson(value)} for ${name}, which is a whole number from 0`);
 }
 
-/** `{key: 'text'}` where the bytes are UTF-8, `{keyBase64: '…'}` where not, `{key: null}` for null. */
+/** Returns `{key: 'text'}` for valid UTF-8, `{keyBase64: '…'}` for other bytes, and `{key: null}` for null. */
 export function jsonBytes(name: string, value: Uint8Array | null): Record<string, string | null> {
   if (value === null) return { [name]: null };
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString('base64') };
 }
 
-/** A record as it stands in a log. */
+/** A record with its position in a log. */
 export interface PlacedRecord {
   readonly topic: string;
   readonly partition: number;

@@ -1,13 +1,15 @@
 /**
- * Producer ids that stand for one request each: a request with an id of its own choice is written under one of
- * these, so that partitions recognise it when it comes again, as they recognise batches of any idempotent producer.
- * The controller never hands them out.
+ * Producer ids reserved for single requests. A request with a client-chosen id is written under one of them, so that
+ * partitions deduplicate its retries as they do for any idempotent producer. The controller never allocates these ids.
  */
 
-/** The first of them; the last is the largest that a number can hold. */
+/** The first producer id reserved for single requests. The range extends to the largest safe integer. */
 export const FIRST_REQUEST_PRODUCER_ID = 2 ** 52;
 
-/** How long partitions remember a request at least. There may be many, so it is less than for other producers. */
+/**
+ * The minimum time for which partitions remember a request. It is shorter than for other producers because requests can
+ * be numerous.
+ */
 export const REQUEST_MEMORY_MS = 600_000;
 
 export function isRequestProducer(producerId: number): boolean {

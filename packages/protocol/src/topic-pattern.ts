@@ -1,9 +1,9 @@
 /**
- * A pattern for whole names, such as those of topics, in RE2 syntax as in Kafka's coordinator.
+ * A pattern that matches entire names, such as topic names. It uses RE2 syntax, as Kafka's coordinator does.
  *
- * Linear time alone does not protect a coordinator: re2js needs 8 ms per name for `.*[a-e].{200}x|(?:.?){500}[a-e].{20}`,
- * and a pattern is matched against every topic. So the whole automaton is built when a pattern arrives, within a budget.
- * After that, a match costs one table lookup per character.
+ * Linear-time matching alone does not protect a coordinator: re2js needs 8 ms per name for
+ * `.*[a-e].{200}x|(?:.?){500}[a-e].{20}`, and a pattern is matched against every topic. The complete automaton is
+ * therefore built up front, within a budget. A match then costs one table lookup per character.
  */
 import { compileRe2 } from '@barnabas/common/regex';
 import type { Re2 } from '@barnabas/common/regex';

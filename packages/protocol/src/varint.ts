@@ -1,13 +1,13 @@
 /**
- * The variable-length integers of records: zigzag, seven bits a byte, lowest first.
+ * The variable-length integers used in records: zigzag-encoded, seven bits per byte, least significant group first.
  *
- * Strict: one value has one encoding. A last byte of zero (overlong), a value beyond 32 bits or,
- * for 64-bit fields, beyond 2^53, and an encoding cut short are refused with INVALID_RECORD.
- * Positions are plain numbers so that hot loops allocate nothing.
+ * Decoding is strict, so each value has exactly one encoding. INVALID_RECORD is thrown for an overlong encoding (a
+ * final zero byte), a truncated one, and a value beyond 32 bits (2^53 for 64-bit fields). Positions are plain numbers,
+ * so hot loops do not allocate.
  */
 import { BarnabasError } from './errors.js';
 
-/** Bytes that a 32-bit value takes. */
+/** Returns the encoded size of a 32-bit value, in bytes. */
 export function sizeOfVarint(value: number): number {
   const zigzag = ((value << 1) ^ (value >> 31)) >>> 0;
   if (zigzag < 0x80) return 1;
@@ -16,7 +16,7 @@ export function sizeOfVarint(value: number): number {
   return zigzag < 0x1000_0000 ? 4 : 5;
 }
 
-/** Writes a 32-bit value and returns the position after it. The caller has made room. */
+/** Writes a 32-bit value and returns the next position. The caller must ensure capacity. */
 export function writeVarint(bytes: Uint8Array, position: number, value: number): number {
   let zigzag = ((value << 1) ^ (value >> 31)) >>> 0;
   while (zigzag >= 0x80) {
@@ -32,7 +32,7 @@ const INT32_VARLONG_BOUND = 2 ** 31;
 // (four bytes of encoding) and the rest.
 const LOW_HALF = 2 ** 27;
 
-/** Bytes that a 64-bit value (a safe integer) takes. */
+/** Returns the encoded size of a 64-bit value (a safe integer), in bytes. */
 export function sizeOfVarlong(value: number): number {
   if (value >= -INT32_VARLONG_BOUND && value < INT32_VARLONG_BOUND) return sizeOfVarint(value);
   const magnitude = value < 0 ? -value - 1 : value;
@@ -42,7 +42,7 @@ export function sizeOfVarlong(value: number): number {
   return high < 0x20_0000 ? 7 : 8;
 }
 
-/** Writes a 64-bit value (a safe integer) and returns the position after it. The caller has made room. */
+/** Writes a 64-bit value (a safe integer) and returns the next position. The caller must ensure capacity. */
 export function writeVarlong(bytes: Uint8Array, position: number, value: number): number {
   if (value >= -INT32_VARLONG_BOUND && value < INT32_VARLONG_BOUND) return writeVarint(bytes, position, value);
   const sign = value < 0 ? 1 : 0;
@@ -62,8 +62,8 @@ export function writeVarlong(bytes: Uint8Array, position: number, value: number)
 }
 
 /**
- * Reads varints one after the other from a stretch of bytes and never beyond `end`.
- * Public fields on purpose: a record decoder moves `position` itself over keys and values.
+ * Reads consecutive varints from a byte range, never past `end`. The fields are public so that a record decoder can
+ * advance `position` over keys and values.
  */
 export class VarintReader {
   constructor(

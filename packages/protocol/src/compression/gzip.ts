@@ -1,4 +1,7 @@
-/** gzip by node:zlib. The format bounds nothing in advance, so inflation streams and stops at the cap. */
+/**
+ * The gzip codec, using node:zlib. The format gives no size bound in advance, so decompression streams and stops at the
+ * limit.
+ */
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { isOverCap, tooLargeWhenDecompressed, undecodable } from './limits.js';
 

@@ -1,6 +1,6 @@
 /**
- * Compression of a batch's records: one way in, one way out, whatever the type.
- * Framing of each type: docs/protocols/record-batch.md, section 5.
+ * Compresses and decompresses a batch's records through one interface for all codecs. For each codec's framing, see
+ * docs/protocols/record-batch.md, section 5.
  */
 import { BarnabasError } from '../errors.js';
 import { GZIP_LEVELS, gzipCompress, gzipDecompress } from './gzip.js';
@@ -19,7 +19,7 @@ interface Levels {
   readonly default: number;
 }
 
-/** Which types have levels, and which (Kafka's compression.gzip.level and compression.zstd.level). */
+/** The supported levels of each codec (Kafka's compression.gzip.level and compression.zstd.level). */
 export const COMPRESSION_LEVELS: { readonly [Type in CompressionType]: Levels | undefined } = {
   none: undefined,
   gzip: GZIP_LEVELS,
@@ -28,7 +28,7 @@ export const COMPRESSION_LEVELS: { readonly [Type in CompressionType]: Levels | 
   zstd: ZSTD_LEVELS,
 };
 
-/** The level to use; refuses one that the type does not have. */
+/** Returns the compression level to use. Throws if the codec does not support the requested level. */
 export function compressionLevel(type: CompressionType, level: number | undefined): number {
   const levels = COMPRESSION_LEVELS[type];
   if (level === undefined) return levels?.default ?? 0;
@@ -43,7 +43,7 @@ export function compressionLevel(type: CompressionType, level: number | undefine
   return level;
 }
 
-/** `data` compressed; for 'none' the same bytes, not a copy. */
+/** Compresses `data`. For 'none', returns the input without copying. */
 export function compress(type: CompressionType, data: Uint8Array, level?: number): Buffer {
   const checkedLevel = compressionLevel(type, level);
   switch (type) {
@@ -61,8 +61,8 @@ export function compress(type: CompressionType, data: Uint8Array, level?: number
 }
 
 /**
- * `data` decompressed; for 'none' the same bytes, not a copy. Never yields more than `maxBytes`:
- * MESSAGE_TOO_LARGE then, and CORRUPT_MESSAGE for data that does not follow its format.
+ * Decompresses `data`. For 'none', returns the input without copying. Throws MESSAGE_TOO_LARGE if the output would
+ * exceed `maxBytes`, and CORRUPT_MESSAGE if the data is malformed.
  */
 export function decompress(
   type: CompressionType,

@@ -1,18 +1,17 @@
 /**
- * What every codec shares: the cap on decompressed size and the two ways to refuse.
+ * The decompressed size limit and the two errors shared by all codecs.
  *
- * A codec learns an upper bound of the decompressed size (declared, or found by walking the frame)
- * and refuses before it allocates; where a format allows no such bound (gzip), it streams and stops
- * at the cap. No codec hands out more than `maxBytes` bytes, and none allocates more than a small
- * multiple of them.
+ * A codec determines an upper bound on the decompressed size (declared, or found by scanning the frame) and rejects
+ * oversized data before allocating. If the format gives no bound (gzip), the codec streams and stops at the limit. No
+ * codec returns more than `maxBytes` bytes or allocates more than a small multiple of that.
  */
 import { BarnabasError } from '../errors.js';
 import type { CompressionType } from './types.js';
 
-/** The cap where the caller names none. */
+/** The default limit on decompressed size. */
 export const DEFAULT_MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024;
 
-/** The data decompresses to more than the reader allows. */
+/** Creates the error for data that exceeds the limit when decompressed. */
 export function tooLargeWhenDecompressed(type: CompressionType, maxBytes: number): BarnabasError {
   return new BarnabasError(
     'MESSAGE_TOO_LARGE',
@@ -21,7 +20,7 @@ export function tooLargeWhenDecompressed(type: CompressionType, maxBytes: number
   );
 }
 
-/** The compressed data does not follow its format. `why` is what a codec threw, or our own words. */
+/** Creates the error for malformed compressed data. `why` is the codec's exception or a description. */
 export function undecodable(type: CompressionType, why: unknown): BarnabasError {
   return new BarnabasError('CORRUPT_MESSAGE', `the ${type} data of a batch cannot be decompressed: ${String(why)}`);
 }

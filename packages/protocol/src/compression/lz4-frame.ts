@@ -1,10 +1,9 @@
 /**
- * Walks an LZ4 frame without decompressing it and tells how large its content is.
+ * Computes the content size of an LZ4 frame without decompressing it.
  *
- * Neither a frame nor a block has to declare its size, so the walk reads every block's sequences
- * (a token, literals, a match) and adds up what they make: exact, and a small part of the cost of
- * decompressing. Checksums and match offsets are left to the decoder.
- * Format: https://github.com/lz4/lz4/blob/dev/doc/lz4_Frame_format.md
+ * Neither frames nor blocks have to declare their size, so the scan reads each block's sequences (token, literals,
+ * match) and sums their lengths. The result is exact and costs a fraction of decompression. The decoder verifies
+ * checksums and match offsets. Format: https://github.com/lz4/lz4/blob/dev/doc/lz4_Frame_format.md
  */
 import { tooLargeWhenDecompressed, undecodable } from './limits.js';
 
@@ -30,7 +29,9 @@ interface Lz4FrameHeader {
   readonly contentSize: number | undefined;
 }
 
-/** The size of the frame's content; refuses anything but one whole frame whose content is at most `maxBytes`. */
+/**
+ * Returns the content size. Throws unless the data is exactly one complete frame with at most `maxBytes` of content.
+ */
 export function lz4ContentSize(data: Uint8Array, maxBytes: number): number {
   const frame = Buffer.from(data.buffer, data.byteOffset, data.length);
   const header = readHeader(frame);

@@ -1,6 +1,6 @@
 /**
- * LZ4 in the frame format, as Kafka has it in batches of magic 2: independent blocks, no content
- * checksum when writing; any valid single frame when reading.
+ * The LZ4 frame codec, as used in Kafka's magic 2 batches. It writes independent blocks without a content checksum, and
+ * reads any valid single frame.
  */
 import type * as Lz4 from 'lz4-napi';
 import { undecodable } from './limits.js';

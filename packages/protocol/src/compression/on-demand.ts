@@ -1,4 +1,4 @@
-/** Libraries that most programs never need: loaded with the first batch that takes them. */
+/** Loads compression libraries on first use, because most applications never need them. */
 import { BarnabasError } from '../errors.js';
 
 export function onDemand<T>(name: string, load: () => T): () => T {

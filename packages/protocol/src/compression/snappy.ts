@@ -1,10 +1,9 @@
 /**
- * Snappy, as Java's Kafka client frames it: a 16-byte xerial header, then blocks, each behind its
- * length. Bare snappy blocks, which other clients write, are read as well.
+ * The Snappy codec, with the Java Kafka client's framing: a 16-byte xerial header followed by length-prefixed blocks.
+ * Raw Snappy blocks, which other clients write, can also be read.
  *
- * Every snappy block begins with its decompressed size, so the total is known before anything is
- * allocated. A block that declares more than snappy can reach is refused: a few bytes must not
- * reserve megabytes.
+ * Each block starts with its decompressed size, so the total is known before allocation. A block that declares more
+ * than Snappy's maximum ratio allows is rejected, so that a few bytes cannot reserve megabytes.
  */
 import type * as Snappy from 'snappy';
 import { tooLargeWhenDecompressed, undecodable } from './limits.js';

@@ -1,9 +1,9 @@
 /** The compression types of record batches and their numbers in the batch attributes. */
 
-/** Kafka's `compression.type` of a producer. */
+/** The values of Kafka's producer setting `compression.type`. */
 export type CompressionType = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
 
-/** By number in the batch attributes. */
+/** The compression types, indexed by their code in the batch attributes. */
 export const COMPRESSION_TYPES = [
   'none',
   'gzip',
@@ -12,7 +12,7 @@ export const COMPRESSION_TYPES = [
   'zstd',
 ] as const satisfies readonly CompressionType[];
 
-/** The number that stands in the batch attributes. */
+/** Returns a compression type's code in the batch attributes. */
 export function compressionCode(type: CompressionType): number {
   return COMPRESSION_TYPES.indexOf(type);
 }

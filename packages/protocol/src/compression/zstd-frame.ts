@@ -1,10 +1,9 @@
 /**
- * Walks a zstd frame without decompressing it and bounds the size of its content.
+ * Computes an upper bound on the content size of a zstd frame without decompressing it.
  *
- * A frame may declare its content size and need not (Java's does not, since it streams). Every block
- * is behind a header, though: raw and run-length blocks tell their size, a compressed one makes at
- * most the block maximum. So the bound is tight to within 128 KiB a compressed block.
- * Format: RFC 8878, section 3.1.1.
+ * Declaring the content size is optional, and Java's streaming compressor omits it. Every block has a header, however:
+ * raw and run-length blocks give their size, and a compressed block expands to at most the maximum block size. The
+ * bound is therefore accurate to 128 KiB per compressed block. Format: RFC 8878, section 3.1.1.
  */
 import { tooLargeWhenDecompressed, undecodable } from './limits.js';
 
@@ -15,9 +14,9 @@ const WINDOW_MAX_BYTES = 128 * 1024 * 1024;
 const CONTENT_SIZE_BYTES: readonly number[] = [0, 2, 4, 8];
 
 export interface ZstdFrame {
-  /** No more than this comes out. */
+  /** An upper bound on the decompressed size. */
   readonly contentBound: number;
-  /** Exactly this comes out, where the frame says so. */
+  /** The exact decompressed size, if the frame declares it. */
   readonly contentSize: number | undefined;
 }
 
@@ -28,7 +27,7 @@ interface ZstdFrameHeader {
   readonly contentSize: number | undefined;
 }
 
-/** Refuses anything but one whole frame whose content can be `maxBytes` or less. */
+/** Throws unless the data is exactly one complete frame whose content could fit in `maxBytes`. */
 export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
   const frame = Buffer.from(data.buffer, data.byteOffset, data.length);
   const header = readHeader(frame);

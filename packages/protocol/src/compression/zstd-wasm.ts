@@ -1,9 +1,9 @@
 /**
- * zstd compiled to WebAssembly, for Node versions whose zlib has none (below 22.15).
+ * zstd compiled to WebAssembly, for Node.js versions before 22.15, whose zlib lacks it.
  *
- * Drives the exported C functions of @bokuweb/zstd-wasm itself instead of its wrapper, for three
- * reasons: loading is synchronous and happens at first use; the output goes into a buffer of our
- * size, which zstd does not exceed; input is copied once each way.
+ * This module calls the C exports of @bokuweb/zstd-wasm directly instead of using its wrapper, for three reasons:
+ * loading is synchronous and deferred until first use, output is confined to a buffer whose size we choose, and data is
+ * copied only once in each direction.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -1,4 +1,4 @@
-/** zstd by node:zlib where it has it (Node 22.15 and later), else by WebAssembly. */
+/** The zstd codec. It uses node:zlib on Node.js 22.15 and later, and WebAssembly otherwise. */
 import * as zlib from 'node:zlib';
 import { isOverCap, tooLargeWhenDecompressed, undecodable } from './limits.js';
 import { walkZstdFrame } from './zstd-frame.js';

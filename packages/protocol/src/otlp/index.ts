@@ -1,4 +1,4 @@
-/** OpenTelemetry's protocol (OTLP): its services, and the telemetry that they take. */
+/** The OpenTelemetry Protocol (OTLP): its services and telemetry data. */
 export * from './services.js';
 export { attributesOf, countPoints, encodeResources, hasItems, itemsOf, resourcesOf, traceIdOf } from './telemetry.js';
 export type { TelemetryItem } from './telemetry.js';

@@ -1,6 +1,6 @@
 /**
- * OpenTelemetry's messages as JSON and back, as OTLP has them: names in lowerCamelCase, ids in hexadecimal, enums as
- * numbers, 64-bit integers as texts. Unknown names are ignored.
+ * Converts OpenTelemetry messages to and from OTLP's JSON encoding: lowerCamelCase names, hexadecimal ids, numeric
+ * enums, and 64-bit integers as strings. Unknown fields are ignored.
  */
 import protobuf from 'protobufjs/minimal.js';
 import { LENGTH_DELIMITED, MAX_DEPTH } from './shapes.js';
@@ -8,7 +8,7 @@ import type { Field, Scalar, Shape } from './shapes.js';
 
 type Members = Record<string, unknown>;
 
-/** `bytes` have been checked. */
+/** `bytes` must already be validated. */
 export function toJsonValue(bytes: Uint8Array, shape: Shape): Members {
   const reader = protobuf.Reader.create(bytes);
   return readMessage(reader, reader.len, shape);
@@ -75,7 +75,7 @@ function readValue(reader: protobuf.Reader, { type }: Field): unknown {
   }
 }
 
-/** `value` is of parseJson. Throws a RangeError that names the member and says what it must be. */
+/** `value` is a result of parseJson. Throws a RangeError that names the invalid field and the expected value. */
 export function fromJsonValue(value: unknown, shape: Shape): Uint8Array {
   const writer = protobuf.Writer.create();
   writeMessage(writer, value, shape, '', 0);

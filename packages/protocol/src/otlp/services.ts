@@ -1,6 +1,6 @@
 /**
- * OTLP's three services. Their messages are kept as bytes that have been checked: what a gateway writes is what was sent,
- * with all that later releases of OpenTelemetry add.
+ * The three OTLP services. Messages are validated but kept as bytes, so a gateway stores exactly what was sent,
+ * including fields added by later OpenTelemetry releases.
  */
 import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from '../errors.js';
@@ -11,12 +11,12 @@ import type { Shape } from './shapes.js';
 import { encodeResources, messagesIn } from './telemetry.js';
 
 export interface ExportRequest {
-  /** Each an encoded ResourceLogs, ResourceMetrics or ResourceSpans. */
+  /** Encoded ResourceLogs, ResourceMetrics or ResourceSpans messages. */
   readonly resources: readonly Uint8Array[];
 }
 
 export interface ExportResponse {
-  /** Absent when all was written. */
+  /** Absent if all items were written. */
   readonly partialSuccess?: { readonly rejected: number; readonly errorMessage: string } | undefined;
 }
 
@@ -93,12 +93,12 @@ export const SERVICES: Readonly<Record<Signal, ExportServiceDefinition>> = {
 
 const SHAPES = { logs: LOGS, metrics: METRICS, traces: TRACES };
 
-/** An encoded request, or the data in a record, as JSON. */
+/** Converts an encoded request, or a record's telemetry data, to JSON. */
 export function toOtlpJson(signal: Signal, bytes: Uint8Array): string {
   return JSON.stringify(toJsonValue(bytes, SHAPES[signal][0]));
 }
 
-/** Throws INVALID_REQUEST. */
+/** Parses a binary export request. Throws INVALID_REQUEST if it is malformed. */
 export function requestFromBytes(signal: Signal, bytes: Uint8Array): ExportRequest {
   try {
     return SERVICES[signal].methods.export.requestType.decode(bytes);
@@ -107,7 +107,7 @@ export function requestFromBytes(signal: Signal, bytes: Uint8Array): ExportReque
   }
 }
 
-/** Throws INVALID_REQUEST, which names the member that is wrong. */
+/** Parses a JSON export request. Throws INVALID_REQUEST, naming the invalid field. */
 export function requestFromJson(signal: Signal, text: string): ExportRequest {
   try {
     return { resources: messagesIn(fromJsonValue(parseJson(text), SHAPES[signal][0]), 1) };
@@ -126,7 +126,7 @@ export function responseToJson(signal: Signal, response: ExportResponse): string
   return JSON.stringify(toJsonValue(responseType(shape).encode(response).finish(), shape));
 }
 
-/** A google.rpc.Status with a message alone: how OTLP over HTTP says in Protocol Buffers what is wrong. */
+/** Encodes a google.rpc.Status that has only a message, the Protobuf error body of OTLP over HTTP. */
 export function encodeFailure(message: string): Uint8Array {
   return protobuf.Writer.create().uint32(18).string(message).finish();
 }

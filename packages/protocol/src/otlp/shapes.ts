@@ -1,6 +1,6 @@
 /**
- * OpenTelemetry's messages by the fields that proto/otlp-fields.txt gives them, and the check that bytes are such a message.
- * Fields that a later release adds are skipped, and stay in the bytes.
+ * Describes OpenTelemetry's messages using the fields in proto/otlp-fields.txt, and validates encoded messages against
+ * them. Fields from later releases are skipped but preserved.
  */
 import protobuf from 'protobufjs/minimal.js';
 import { OTLP_FIELDS } from '../gen/opentelemetry/fields.js';
@@ -53,12 +53,12 @@ const WIRE_TYPES: Readonly<Record<Scalar, number>> = {
   double: 1,
 };
 const ID = /^(trace|span|parentSpan)Id$/;
-/** As deep as other implementations of Protocol Buffers go. */
+/** The nesting limit, which matches other Protocol Buffers implementations. */
 export const MAX_DEPTH = 100;
 
 const shapes = new Map<string, { byNumber: Map<number, Field>; byName: Map<string, Field> }>();
 
-/** `logs.v1.LogsData`. */
+/** Looks up a message by name, such as `logs.v1.LogsData`. */
 export function shapeOf(message: string): Shape {
   const known = shapes.get(message);
   if (known !== undefined) return known;
@@ -76,7 +76,7 @@ export function shapeOf(message: string): Shape {
   return shape;
 }
 
-/** Throws a RangeError that says what is wrong. */
+/** Validates an encoded message. Throws a RangeError that describes the problem. */
 export function checkMessage(bytes: Uint8Array, shape: Shape): void {
   const reader = protobuf.Reader.create(bytes);
   check(reader, reader.len, shape, 0);

@@ -1,13 +1,15 @@
 /**
- * What an export brings, as encoded bytes: resources, in them scopes, in those the items, which are log records, spans or
- * metrics. The three kinds of data number these fields alike, so that one code takes them apart and puts them together
- * again. All functions take bytes that have been checked.
+ * Splits and reassembles encoded OTLP exports. Resources contain scopes, which contain items: log records, spans or
+ * metrics. All three signals use the same field numbers for this structure, so they share one implementation. All
+ * functions require validated input.
  */
 import protobuf from 'protobufjs/minimal.js';
 import { LENGTH_DELIMITED } from './shapes.js';
 
 export interface TelemetryItem {
-  /** What its resource and its scope say of themselves: the same object for all items of one. */
+  /**
+   * The encoded descriptions of the item's resource and scope. Items of the same resource or scope share one object.
+   */
   readonly resource: Uint8Array;
   readonly scope: Uint8Array;
   /** The LogRecord, Span or Metric. */
@@ -54,7 +56,7 @@ function opened(bytes: Uint8Array): { readonly own: Uint8Array; readonly inner: 
   return { own: Buffer.concat(own ?? []), inner: inner ?? [] };
 }
 
-/** Whether there is any telemetry: exporters may send resources of nothing. */
+/** Whether the resources contain any items. Exporters may send empty resources. */
 export function hasItems(resources: readonly Uint8Array[]): boolean {
   const holds = (bytes: Uint8Array) => messagesIn(bytes, INNER).length > 0;
   return resources.some((resource) => messagesIn(resource, INNER).some(holds));
@@ -72,7 +74,7 @@ export function itemsOf(resources: readonly Uint8Array[]): TelemetryItem[] {
   return items;
 }
 
-/** The encoded resources of the items, which follow each other as `itemsOf` gave them. */
+/** Reassembles items into encoded resources. The items must be in the order that `itemsOf` returned. */
 export function resourcesOf(items: readonly TelemetryItem[]): Uint8Array[] {
   return runs(items, ({ resource }) => resource).map(([resource, ofResource]) => {
     const scopes = runs(ofResource, ({ scope }) => scope).map(([scope, ofScope]) =>
@@ -105,7 +107,7 @@ function delimited(number: number, content: Uint8Array): readonly [Uint8Array, U
   return [protobuf.Writer.create().uint32(tag).uint32(content.length).finish(), content];
 }
 
-/** How many data points a Metric has. */
+/** Counts the data points of a Metric. */
 export function countPoints(metric: Uint8Array): number {
   let count = 0;
   for (const { number, content } of fieldsOf(metric)) {
@@ -114,12 +116,12 @@ export function countPoints(metric: Uint8Array): number {
   return count;
 }
 
-/** Of a Span, in hexadecimal; empty for a span without. */
+/** Returns a Span's trace id in hexadecimal, or an empty string if it has none. */
 export function traceIdOf(span: Uint8Array): string {
   return Buffer.from(messagesIn(span, TRACE_ID)[0] ?? []).toString('hex');
 }
 
-/** The attributes of a resource, each encoded, in an order that does not depend on that of the sender. */
+/** Returns a resource's encoded attributes in a canonical order, independent of the sender's. */
 export function attributesOf(resource: Uint8Array): readonly Uint8Array[] {
   const attributes = messagesIn(resource, RESOURCE).flatMap((one) => messagesIn(one, ATTRIBUTES));
   return attributes.sort((one, other) => Buffer.compare(one, other));

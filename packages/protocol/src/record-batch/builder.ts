@@ -1,7 +1,6 @@
 /**
- * Builds one batch. Each record is written once, straight into the bytes that will be sent;
- * the header is filled in at the end, when it is known. Without compression the finished batch is a
- * view of the builder's own buffer, so a builder makes one batch and is then thrown away.
+ * Builds one record batch. Each record is written once, directly into the output buffer, and the header is filled in
+ * last. An uncompressed batch is a view of the builder's buffer, so a builder cannot be reused.
  */
 import { assert } from '@barnabas/common';
 import { compress, compressionCode, compressionLevel } from '../compression/index.js';
@@ -14,24 +13,26 @@ import { NO_PRODUCER } from './types.js';
 import type { ProducerState, Record, RecordHeader } from './types.js';
 import { keptUntilMs } from './waiting.js';
 
-/** Kafka's default of max.message.bytes, and of max.request.size on the producer's side. */
+/** Kafka's default for max.message.bytes and for the producer's max.request.size. */
 export const DEFAULT_MAX_BATCH_BYTES = 1024 * 1024;
 
 export interface BatchBuilderOptions {
   readonly compression?: CompressionType;
-  /** For gzip and zstd. */
+  /** The compression level, for gzip and zstd. */
   readonly compressionLevel?: number;
-  /** Full at this size before compression (batch.size). The first record is taken even if it is larger. */
+  /**
+   * The uncompressed size at which the batch is full (batch.size). The first record is accepted even if it is larger.
+   */
   readonly maxBytes: number;
-  /** No batch, not even of one record, is larger than this before compression. */
+  /** The hard limit on uncompressed size, which applies even to a batch with a single record. */
   readonly maxBatchBytes?: number;
-  /** Whose limit maxBatchBytes is, for the error. Default the topic's max.message.bytes. */
+  /** The name of the maxBatchBytes limit in error messages. Default: the topic's max.message.bytes. */
   readonly limitName?: string;
-  /** Memory to build in. Without compression the batch is a view of it, so it is not to be used again before the batch is done with. */
+  /** The buffer to build in. An uncompressed batch is a view of it, so do not reuse it while the batch is in use. */
   readonly buffer?: Buffer;
   /**
-   * Gives larger memory for the present one, whose content is copied at once. Undefined: there is none, and the
-   * record does not fit. Default: a new buffer of twice the size.
+   * Returns a larger buffer, into which the current contents are copied immediately, or undefined if no memory is
+   * available and the record cannot be added. Default: allocates a buffer of twice the size.
    */
   readonly grow?: (buffer: Buffer, neededBytes: number) => Buffer | undefined;
 }
@@ -51,6 +52,18 @@ const MAX_TIMESTAMP = Number.MAX_SAFE_INTEGER - 1;
 /** Below this a loop is faster than TypedArray.set. */
 const COPY_BY_LOOP_BELOW = 24;
 
+/**
+ * Builds one record batch in Kafka's RecordBatch v2 format.
+ *
+ * @example
+ * ```ts
+ * import { BatchBuilder, decodeRecords } from '@barnabas/protocol';
+ *
+ * const builder = new BatchBuilder({ maxBytes: 16_384 });
+ * builder.tryAppend({ key: null, value: Buffer.from('hello'), headers: [], timestamp: Date.now() });
+ * for (const { offset, value } of decodeRecords(builder.build())) console.log(offset, value);
+ * ```
+ */
 export class BatchBuilder {
   readonly #compression: CompressionType;
   readonly #level: number | undefined;
@@ -85,24 +98,24 @@ export class BatchBuilder {
     return this.#recordCount;
   }
 
-  /** What the batch would take without compression, its header included. */
+  /** The uncompressed size of the batch, including its header. */
   get sizeInBytes(): number {
     return this.#position;
   }
 
-  /** -1 where no record has a timestamp yet. */
+  /** The largest timestamp, or -1 if no record has a timestamp yet. */
   get maxTimestamp(): number {
     return this.#maxTimestamp;
   }
 
-  /** Full at this size from now on. */
+  /** Sets the size at which the batch is full. */
   extendTo(maxBytes: number): void {
     this.#maxBytes = Math.min(maxBytes, this.#maxBatchBytes);
   }
 
   /**
-   * Writes the record, or returns false where it no longer fits or there is no memory for it. Throws MESSAGE_TOO_LARGE for a
-   * record that fits no batch, INVALID_TIMESTAMP for one whose timestamp is no time.
+   * Appends a record. Returns false if the batch is full or no memory is available. Throws MESSAGE_TOO_LARGE if the
+   * record cannot fit in any batch, and INVALID_TIMESTAMP if its timestamp is invalid.
    */
   tryAppend(record: Record): boolean {
     assert(!this.#isBuilt, 'a builder makes one batch');
@@ -130,7 +143,7 @@ export class BatchBuilder {
     return true;
   }
 
-  /** Fills in the header and returns the batch. The builder is finished. */
+  /** Fills in the header and returns the batch. The builder cannot be used afterwards. */
   build(fields: BatchFields = NO_PRODUCER): Buffer {
     assert(!this.#isBuilt, 'a builder makes one batch');
     assert(this.#recordCount > 0, 'a batch has records');

@@ -1,11 +1,10 @@
 /**
- * What compaction leaves of a batch. Offsets never change: a batch keeps its base and last offset
- * whatever it loses, as in Kafka, and a run of batches that have lost everything becomes one batch
- * without records over the same offsets, so that a log never has a hole.
+ * Rewrites batches for compaction. Offsets never change: as in Kafka, a batch keeps its base and last offset when
+ * records are removed. A run of fully compacted batches becomes one empty batch spanning the same offsets, so the log
+ * never has gaps.
  *
- * A batch whose records all stay is not touched. One that loses some keeps their bytes as they are
- * (deltas count from the base offset and base timestamp, which stay), its compression, and what it says
- * of its producer.
+ * A batch that keeps all its records is left untouched. Otherwise, it keeps its compression, its producer fields, and
+ * the exact bytes of the remaining records, whose deltas are relative to the unchanged base offset and timestamp.
  */
 import { assert } from '@barnabas/common';
 import { compress } from '../compression/index.js';
@@ -17,7 +16,7 @@ import { NO_PRODUCER } from './types.js';
 import type { BatchHeader, StoredRecord } from './types.js';
 import { keptUntilMs } from './waiting.js';
 
-/** The batch with those of its records that are to stay: itself if all are, undefined if none is. */
+/** Returns a batch with only the retained records: the same batch if all are retained, or undefined if none is. */
 export function retainRecords(
   batch: Buffer,
   isRetained: (record: StoredRecord) => boolean,
@@ -45,7 +44,7 @@ export function retainRecords(
   return sealed(rest);
 }
 
-/** The batch without its records: what it says of its producer and of offsets is all that is left. */
+/** Returns the batch without its records, keeping only its producer fields and offsets. */
 export function emptyBatch(batch: Buffer): Buffer {
   const empty = Buffer.from(batch.subarray(0, layout.RECORDS_AT));
   const attributes = empty.readUInt16BE(layout.ATTRIBUTES_AT) & ~layout.COMPRESSION_MASK;
@@ -56,7 +55,7 @@ export function emptyBatch(batch: Buffer): Buffer {
   return sealed(empty);
 }
 
-/** A batch without a producer and without records, in place of all that stood from the first to the last offset. */
+/** Builds a filler batch, which has no producer or records and spans a range of removed offsets. */
 export function fillerBatch(at: {
   readonly baseOffset: number;
   readonly lastOffset: number;
@@ -73,10 +72,10 @@ export function fillerBatch(at: {
   return sealed(filler);
 }
 
-/** Offsets that one batch can span, less one. */
+/** The largest difference between a batch's last offset and base offset. */
 export const MAX_OFFSET_DELTA = 2 ** 31 - 1;
 
-/** Whether there is nothing in the batch but its offsets. */
+/** Whether the batch is a filler, which only spans offsets. */
 export function isFiller(header: BatchHeader): boolean {
   return header.recordCount === 0 && header.producerId === -1 && !header.isControl;
 }

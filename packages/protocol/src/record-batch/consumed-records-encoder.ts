@@ -1,14 +1,13 @@
 /**
- * Fetched batches as a repeated field of ConsumedRecord, protobuf-encoded straight from the batches: one
- * copy of each record's bytes, and no object for any of them. Topic and partition are left empty: the
- * message that carries the records names them once. The caller, which frames the field, says how much room to
- * leave around it, so that nothing is copied twice.
+ * Encodes fetched batches directly as a repeated Protobuf field of ConsumedRecord, copying each record's bytes once and
+ * allocating no per-record objects. Topic and partition are left empty because the enclosing message carries them. The
+ * caller specifies how much space to reserve around the field for framing, which avoids a second copy.
  *
  * Invariants:
- *   CRE1  records come in offset order, each once, none below `from`; control batches are passed over
- *   CRE2  a call gives at most `maxRecords`, stops with the record that reaches `maxBytes`, and before one
- *         that would make the field longer than CHUNK_BYTES; the first comes whatever its size
- *   CRE3  what stands before a batch that is refused is given first; the next call throws
+ *   CRE1  records are returned once each, in offset order, and none below `from`; control batches are skipped
+ *   CRE2  a call returns at most `maxRecords`, stops at the record that reaches `maxBytes`, and stops before one
+ *         that would make the field longer than CHUNK_BYTES; the first record is returned regardless of size
+ *   CRE3  records that precede an invalid batch are returned first; the next call throws
  */
 import { readBatchHeader, validateBatch } from './header.js';
 import { RecordReader } from './records.js';
@@ -16,15 +15,15 @@ import type { RecordSpan } from './records.js';
 import type { BatchHeader, RecordHeader } from './types.js';
 
 export interface EncodedSource {
-  /** Whole batches one after another. */
+  /** Complete batches, concatenated. */
   readonly batches: Buffer;
-  /** First offset wanted. */
+  /** The first offset to return. */
   readonly from: number;
   /** The offset after the last batch. */
   readonly nextOffset: number;
 }
 
-/** What stands around the field in its message. */
+/** The framing around the field in its enclosing message. */
 export interface EncodeFrame {
   /** The field's tag: its number shifted by three, plus 2. Below 128. */
   readonly tag: number;
@@ -33,23 +32,23 @@ export interface EncodeFrame {
 }
 
 export interface EncodeLimits {
-  /** At least 1. */
+  /** The maximum number of records. At least 1. */
   readonly maxRecords: number;
-  /** Of keys, values and headers; at least 1. */
+  /** The size limit for keys, values and headers, in bytes. At least 1. */
   readonly maxBytes: number;
 }
 
 export interface EncodedRecords {
-  /** The field from `start` to `end`, with the room asked for on both sides. */
+  /** Holds the field from `start` to `end`, with the requested space reserved on both sides. */
   readonly buffer: Buffer;
   readonly start: number;
   readonly end: number;
   readonly records: number;
-  /** Of keys, values and headers. */
+  /** The total size of keys, values and headers. */
   readonly bytes: number;
-  /** Where to go on. */
+  /** The offset to continue from. */
   readonly nextOffset: number;
-  /** Of the last record, or of the last batch where there is none. */
+  /** The leader epoch of the last record, or of the last batch if there are no records. */
   readonly leaderEpoch: number;
 }
 
@@ -94,12 +93,15 @@ export class ConsumedRecordsEncoder {
     this.#settle();
   }
 
-  /** Everything has been given. */
+  /** Whether all records have been returned. */
   get isDone(): boolean {
     return !this.#isPending && this.#refusal === undefined;
   }
 
-  /** The next records; without any where there are none left. Throws CORRUPT_MESSAGE, INVALID_RECORD and what else a batch is refused with. */
+  /**
+   * Encodes the next records. The result is empty if none remain. Throws CORRUPT_MESSAGE, INVALID_RECORD or another
+   * validation error for an invalid batch.
+   */
   next(frame: EncodeFrame, limits: EncodeLimits): EncodedRecords {
     if (!this.#isPending && this.#refusal !== undefined) throw this.#refusal.error;
     const { headBytes, tailBytes, tag } = frame;
@@ -275,7 +277,7 @@ const INT32_BOUND = 2 ** 31;
 /** A negative int64, of which -1 is the only one here, takes ten bytes. */
 const NEGATIVE_BYTES = 10;
 
-/** Bytes of a protobuf varint of a safe integer from -1 on. */
+/** Returns the size in bytes of a Protobuf varint. The value must be a safe integer of at least -1. */
 export function sizeOfUnsigned(value: number): number {
   if (value < 0) return NEGATIVE_BYTES;
   let size = 1;
@@ -283,7 +285,10 @@ export function sizeOfUnsigned(value: number): number {
   return size;
 }
 
-/** Writes a protobuf varint of a safe integer from -1 on, and returns the position after it. The caller has made room. */
+/**
+ * Writes a safe integer of at least -1 as a Protobuf varint and returns the next position. The caller must ensure
+ * capacity.
+ */
 export function writeUnsigned(bytes: Uint8Array, start: number, value: number): number {
   let at = start;
   if (value < 0) {

@@ -1,6 +1,6 @@
 /**
- * Batches as records for thin clients: decoded, and cut into messages small enough to send, so that a
- * large batch never becomes one large message. Control batches are left out.
+ * Decodes batches into records for thin clients, in chunks small enough to send, so that a large batch never becomes
+ * one large message. Control batches are skipped.
  */
 import type * as v1 from '../messages/v1.js';
 import { splitBatches, validateBatch } from './header.js';
@@ -13,29 +13,32 @@ const CHUNK_RECORDS = 5_000;
 /** What a record weighs beside its bytes. */
 const RECORD_OVERHEAD_BYTES = 24;
 
-/** Which records of which partition are wanted. */
+/** The partition and offset range to decode. */
 export interface WantedRecords {
   readonly topic: string;
   readonly partition: number;
-  /** First offset. */
+  /** The first offset, inclusive. */
   readonly from: number;
-  /** Exclusive. */
+  /** The end offset, exclusive. */
   readonly until: number;
 }
 
 export interface ConsumedRecordsOptions {
-  /** Off where the batches were checked when they were read. */
+  /** Whether to verify CRCs. Disable it if the batches were verified when they were read. */
   readonly checkCrcs: boolean;
 }
 
 /** Records for one message. */
 export interface ConsumedChunk {
   readonly records: v1.ConsumedRecord[];
-  /** What they weigh. */
+  /** The size of the records in bytes. */
   readonly bytes: number;
 }
 
-/** The wanted records in offset order, in chunks. Throws what a batch is refused with, after the chunks before it. */
+/**
+ * Yields the requested records in chunks, in offset order. An invalid batch throws after the preceding chunks have been
+ * yielded.
+ */
 export function* consumedRecords(
   { topic, partition, from, until }: WantedRecords,
   batches: Buffer,
@@ -68,7 +71,7 @@ function weight({ key, value, headers }: StoredRecord): number {
   return bytes;
 }
 
-/** Values are views of the fetched batches, which live as long as they do. */
+/** Converts a stored record to a ConsumedRecord. Its values are views that keep the fetched batches in memory. */
 export function toConsumed(topic: string, partition: number, record: StoredRecord): v1.ConsumedRecord {
   return {
     topic,

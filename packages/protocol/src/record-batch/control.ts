@@ -1,7 +1,7 @@
 /**
- * Transaction markers: the one record of a control batch, which says how a producer's transaction
- * ended. A coordinator's has no sequence. The producer of a transaction in one partition may commit it by a marker
- * with the next sequence.
+ * Transaction markers. A marker is the single record of a control batch, and gives the outcome of a producer's
+ * transaction. A coordinator's marker has no sequence number. A producer may commit a single-partition transaction
+ * itself, with a marker that has the next sequence number.
  *
  *   key   => version int16 (0), type int16
  *   value => version int16 (0), coordinatorEpoch int32
@@ -14,7 +14,7 @@ import type { Record } from './types.js';
 
 export type TransactionOutcome = 'abort' | 'commit';
 
-/** `other` is a control record that has nothing to do with transactions; readers skip it. */
+/** A parsed control record. `other` is unrelated to transactions, and readers skip it. */
 export type ControlRecord =
   | { readonly kind: TransactionOutcome; readonly coordinatorEpoch: number }
   | { readonly kind: 'other'; readonly type: number };
@@ -35,7 +35,7 @@ const KEY_BYTES = 4;
 const VALUE_BYTES = 6;
 const BATCH_BYTES = 61 + SMALLEST_RECORD_BYTES + KEY_BYTES + VALUE_BYTES;
 
-/** What a marker's builder is made with: it holds one record. */
+/** The builder options for a marker batch, which holds one record. */
 export const MARKER_BATCH: BatchBuilderOptions = { compression: 'none', maxBytes: BATCH_BYTES };
 
 export function markerRecord({
@@ -65,7 +65,7 @@ export function buildTransactionMarker(marker: TransactionMarker): Buffer {
   });
 }
 
-/** What a record of a control batch says. */
+/** Parses a record from a control batch. */
 export function readControlRecord(record: Pick<Record, 'key' | 'value'>): ControlRecord {
   const key = view(record.key, KEY_BYTES, 'key');
   const type = key.readInt16BE(2);

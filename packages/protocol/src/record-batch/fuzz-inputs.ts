@@ -1,6 +1,6 @@
 /**
- * The inputs of the fuzzer: a corpus of valid batches of every kind, and ways to damage them.
- * Everything comes from the Random, so a seed names its inputs.
+ * Fuzzer inputs: a corpus of valid batches of every kind, and mutations that corrupt them. All choices come from the
+ * Random, so the seed determines the inputs.
  */
 import type { Random } from '@barnabas/common';
 import { COMPRESSION_TYPES, compress } from '../compression/index.js';
@@ -19,7 +19,7 @@ interface Seed {
 type Mutation = (bytes: Buffer, random: Random) => Buffer;
 
 const NOW = 1_700_000_000_000;
-/** The cap the fuzzer reads with: far above every batch of the corpus but the bombs. */
+/** The fuzzer's decompression limit, far above every batch in the corpus except the decompression bombs. */
 export const FUZZ_MAX_DECOMPRESSED_BYTES = 32 * 1024;
 const BATCHES_OF_EACH_TYPE = 8;
 const INTERESTING_BYTES = [0x00, 0x01, 0x02, 0x7e, 0x7f, 0x80, 0x81, 0xfe, 0xff];
@@ -34,7 +34,7 @@ const INT32_FIELDS = [
   layout.RECORD_COUNT_AT,
 ];
 
-/** Valid batches: each compression type, sizes from one record to many, a bomb of each, markers. */
+/** Builds valid batches: every codec, sizes from one record to many, a decompression bomb per codec, and markers. */
 export function makeCorpus(random: Random): Seed[] {
   const corpus: Seed[] = [];
   for (const compression of COMPRESSION_TYPES) {
@@ -62,7 +62,7 @@ export function makeCorpus(random: Random): Seed[] {
   return corpus;
 }
 
-/** One input: noise now and then, else one or two batches of the corpus with some damage. */
+/** Generates one input: occasionally random bytes, otherwise one or two mutated batches from the corpus. */
 export function makeInput(random: Random, corpus: readonly Seed[]): Buffer {
   if (random.below(20) === 0) return noise(random, random.below(300));
   let input =

@@ -1,13 +1,12 @@
 /**
- * Fuzzes everything that reads record batches: valid batches with seeded damage, and noise.
+ * Fuzzes all record batch readers with randomly corrupted batches and random bytes.
  *
  *   node packages/protocol/dist/record-batch/fuzz.js --inputs 1000000 --seed 1
  *
- * Asserts for every input: only BarnabasErrors of the expected names are thrown; what is decoded
- * keeps the promises of the reader and lies within the input; bytes around the input make no
- * difference (no over-read); no input takes longer than the time bound. Half of the damaged batches
- * get a right CRC again, so that damage reaches the code behind it.
- * A failure prints the input in hex with the seed: the same seed makes the same inputs.
+ * For every input, it asserts that only the expected BarnabasErrors are thrown, that decoded data meets the reader's
+ * guarantees and lies within the input, that surrounding bytes have no effect (no over-read), and that the time limit
+ * is met. Half of the corrupted batches get a recomputed CRC, so that the corruption reaches the code after the CRC
+ * check. A failure prints the input in hex and the seed that reproduces it.
  */
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
@@ -24,13 +23,13 @@ import type { BatchHeader, StoredRecord } from './types.js';
 export interface FuzzOptions {
   readonly inputs: number;
   readonly seed: number;
-  /** No input may take longer. Generous: it is there to find hangs, not a busy machine. */
+  /** The time limit per input. It is generous, to detect hangs without failing on a busy machine. */
   readonly maxMillis?: number;
 }
 
 export interface FuzzReport {
   readonly inputs: number;
-  /** How many inputs ended how: 'accepted' or the name of the error. */
+  /** The number of inputs per outcome: 'accepted' or an error name. */
   readonly outcomes: ReadonlyMap<string, number>;
   readonly slowestMillis: number;
 }
@@ -45,7 +44,7 @@ const EXPECTED: ReadonlySet<ErrorName> = new Set([
   'UNSUPPORTED_FOR_MESSAGE_FORMAT',
 ]);
 
-/** Runs the fuzzer; throws at the first broken promise. */
+/** Runs the fuzzer. Throws at the first failed assertion. */
 export function fuzz(options: FuzzOptions): FuzzReport {
   const { inputs, seed, maxMillis = 5_000 } = options;
   const random = new SeededRandom(seed);

@@ -1,11 +1,11 @@
 /**
- * Reads and checks batch headers. The hot path of every broker: records are not decoded here.
+ * Reads and validates batch headers. This is the broker's hot path, so records are not decoded here.
  *
- *   readBatchHeader        structure: lengths, magic, counts, ranges
- *   validateBatch          and the CRC, and a size limit
- *   validateProducerBatch  and what a producer in particular may send
+ *   readBatchHeader        checks the structure: lengths, magic, counts, ranges
+ *   validateBatch          also checks the CRC and a size limit
+ *   validateProducerBatch  checks the additional restrictions on producers
  *
- * A batch that passes has sizes that lie within the buffer, so that later readers do not read too far.
+ * A valid batch lies entirely within the buffer, so later readers cannot read past the end.
  */
 import { assert } from '@barnabas/common';
 import { COMPRESSION_TYPES } from '../compression/types.js';
@@ -16,11 +16,11 @@ import * as layout from './layout.js';
 import type { BatchHeader, ProducerState } from './types.js';
 
 export interface BatchLimits {
-  /** max.message.bytes: the largest batch, its header included. */
+  /** The maximum batch size, including the header (max.message.bytes). */
   readonly maxBatchBytes?: number;
 }
 
-/** The header of the batch at `at`. Does not look at the CRC. */
+/** Reads the header of the batch at position `at`. Does not verify the CRC. */
 export function readBatchHeader(buffer: Buffer, at = 0): BatchHeader {
   const sizeInBytes = readSize(buffer, at);
   const attributes = buffer.readUInt16BE(at + layout.ATTRIBUTES_AT);
@@ -55,12 +55,12 @@ export function readBatchHeader(buffer: Buffer, at = 0): BatchHeader {
   return header;
 }
 
-/** Of a control batch: it raises its producer's epoch. The other kind is the producer's own, and keeps it. */
+/** Whether this is a coordinator's marker, which bumps the producer epoch. A producer's own marker keeps the epoch. */
 export function isCoordinatorsMarker({ isControl, baseSequence }: BatchHeader): boolean {
   return isControl && baseSequence < 0;
 }
 
-/** The header of the batch at `at`, whose CRC is right and whose size is within the limits. */
+/** Verifies the CRC and size of the batch at position `at`, and returns its header. */
 export function validateBatch(buffer: Buffer, at = 0, limits: BatchLimits = {}): BatchHeader {
   const header = readBatchHeader(buffer, at);
   const { maxBatchBytes } = limits;
@@ -88,8 +88,8 @@ export function validateBatch(buffer: Buffer, at = 0, limits: BatchLimits = {}):
 }
 
 /**
- * Refuses with INVALID_RECORD what a stored batch may be but a producer may not send. `mayCommit`: it may send the marker
- * that commits its transaction.
+ * Throws INVALID_RECORD for a batch that is valid in a log but that a producer may not send. `mayCommit` allows the
+ * producer to send its own commit marker.
  */
 export function validateProducerBatch(header: BatchHeader, { mayCommit = false } = {}): void {
   const { recordCount, lastOffsetDelta, producerId, producerEpoch, baseSequence } = header;
@@ -110,15 +110,15 @@ export function validateProducerBatch(header: BatchHeader, { mayCommit = false }
   }
 }
 
-/** One batch among others in a buffer. `bytes` is a view. */
+/** One batch within a buffer of batches. `bytes` is a view. */
 export interface BatchSlice {
   readonly header: BatchHeader;
-  /** Where it begins in the buffer. */
+  /** The position of the batch in the buffer. */
   readonly at: number;
   readonly bytes: Buffer;
 }
 
-/** The batches of a buffer one after the other; a rest that is no batch is an error. */
+/** Iterates over the batches in a buffer. Throws if trailing bytes do not form a batch. */
 export function* splitBatches(buffer: Buffer): Generator<BatchSlice, void, undefined> {
   let at = 0;
   while (at < buffer.length) {
@@ -128,7 +128,7 @@ export function* splitBatches(buffer: Buffer): Generator<BatchSlice, void, undef
   }
 }
 
-/** The same without slices, for hot paths. */
+/** Like `splitBatches`, but without allocating slices. For hot paths. */
 export function forEachBatch(buffer: Buffer, visit: (header: BatchHeader, at: number) => void): void {
   let at = 0;
   while (at < buffer.length) {
@@ -138,7 +138,9 @@ export function forEachBatch(buffer: Buffer, visit: (header: BatchHeader, at: nu
   }
 }
 
-/** Records in a buffer of whole batches, by what their headers say: markers of transactions count, too. For hot paths. */
+/**
+ * Counts the records in a buffer of complete batches from their headers, including transaction markers. For hot paths.
+ */
 export function countRecords(buffer: Buffer): number {
   let records = 0;
   for (let at = 0; at + layout.RECORDS_AT <= buffer.length; ) {
@@ -151,8 +153,8 @@ export function countRecords(buffer: Buffer): number {
 }
 
 /**
- * The leader epoch of the last batch of a buffer of whole batches; -1 if there is none, or if the bytes
- * are no batch: the code that decodes them reports what is wrong.
+ * Returns the leader epoch of the last batch in a buffer of complete batches. Returns -1 if the buffer is empty or
+ * malformed, leaving it to the decoder to report the error.
  */
 export function lastLeaderEpoch(buffer: Buffer): number {
   let epoch = -1;
@@ -165,12 +167,12 @@ export function lastLeaderEpoch(buffer: Buffer): number {
   return epoch;
 }
 
-/** The checksum that a whole batch carries, and the place from which on it covers the batch. */
+/** Returns a complete batch's stored checksum and the position at which the checksummed range starts. */
 export function checksumIn(batch: Buffer): { readonly from: number; readonly crc32c: number } {
   return { from: layout.ATTRIBUTES_AT, crc32c: batch.readUInt32BE(layout.CRC_AT) };
 }
 
-/** CRC32C over what the CRC covers. The batch is known to lie within the buffer. */
+/** Computes a batch's CRC32C. The batch must lie within the buffer. */
 export function computeCrc(buffer: Buffer, at: number, sizeInBytes: number): number {
   return crc32c(buffer.subarray(at + layout.ATTRIBUTES_AT, at + sizeInBytes));
 }
@@ -244,15 +246,15 @@ function invalid(why: string): BarnabasError {
 const INT16_MAX = 0x7fff;
 const INT32_MAX = 0x7fff_ffff;
 
-/** What the leader assigns. Both fields lie outside the CRC. */
+/** The fields that the leader assigns. The CRC covers neither of them. */
 export interface LeaderAssignment {
   readonly baseOffset: number;
   readonly partitionLeaderEpoch: number;
 }
 
 /**
- * Changes to a finished batch are made in place. What a leader assigns lies outside the CRC, so its hot path writes twelve
- * bytes and computes nothing. The batch has been read before, so its size is right.
+ * Writes the leader-assigned fields in place. The CRC does not cover them, so this writes twelve bytes and computes
+ * nothing. The batch must already have been validated for size.
  */
 export function patchBatch(buffer: Buffer, at: number, assignment: LeaderAssignment): void {
   const { baseOffset, partitionLeaderEpoch } = assignment;
@@ -261,7 +263,7 @@ export function patchBatch(buffer: Buffer, at: number, assignment: LeaderAssignm
   buffer.writeInt32BE(partitionLeaderEpoch, at + layout.PARTITION_LEADER_EPOCH_AT);
 }
 
-/** Makes the batch one of LogAppendTime `timestampMs`: its records all have that time from now on. */
+/** Switches the batch to LogAppendTime, which gives all its records the timestamp `timestampMs`. */
 export function setLogAppendTime(buffer: Buffer, at: number, timestampMs: number): void {
   assert(Number.isSafeInteger(timestampMs) && timestampMs >= 0, 'a log append time is a time', { timestampMs });
   const attributes = buffer.readUInt16BE(at + layout.ATTRIBUTES_AT);
@@ -270,19 +272,22 @@ export function setLogAppendTime(buffer: Buffer, at: number, timestampMs: number
   rewriteCrc(buffer, at);
 }
 
-/** Says of when the latest record is, or until when one is kept: see waiting.ts. */
+/**
+ * Sets the batch's max timestamp: that of its latest record, or the time until which a delayed record is retained (see
+ * waiting.ts).
+ */
 export function setMaxTimestamp(buffer: Buffer, at: number, timestampMs: number): void {
   layout.writeInt64(buffer, timestampMs, at + layout.MAX_TIMESTAMP_AT);
   rewriteCrc(buffer, at);
 }
 
-/** Gives the batch another producer id, epoch and sequence: for a producer whose epoch was bumped before a retry. */
+/** Replaces the batch's producer id, epoch and sequence. Used when the producer's epoch was bumped before a retry. */
 export function setProducerState(buffer: Buffer, at: number, state: ProducerState): void {
   writeProducerState(buffer, at, state);
   rewriteCrc(buffer, at);
 }
 
-/** The three fields without the CRC, for a batch under construction. */
+/** Writes the three producer fields without updating the CRC, for a batch under construction. */
 export function writeProducerState(buffer: Buffer, at: number, state: ProducerState): void {
   const { producerId, producerEpoch, baseSequence } = state;
   assert(Number.isSafeInteger(producerId) && producerId >= -1, 'a producer id is a safe integer', { producerId });

@@ -1,10 +1,10 @@
 /**
- * Where everything stands in a RecordBatch of magic 2. Offsets count from the start of the batch;
- * integers are big-endian. The table with prose is docs/protocols/record-batch.md.
+ * Field positions in a magic 2 RecordBatch, relative to the start of the batch. Integers are big-endian. The fields are
+ * described in docs/protocols/record-batch.md.
  */
 
 export const BASE_OFFSET_AT = 0; // int64
-/** Bytes after this field: the batch's size less 12. */
+/** The number of bytes after this field, which is the batch size minus 12. */
 export const BATCH_LENGTH_AT = 8; // int32
 export const PARTITION_LEADER_EPOCH_AT = 12; // int32
 export const MAGIC_AT = 16; // int8
@@ -20,7 +20,7 @@ export const BASE_SEQUENCE_AT = 53; // int32
 export const RECORD_COUNT_AT = 57; // int32
 export const RECORDS_AT = 61;
 
-/** Base offset and batch length: what the batch length does not count. */
+/** The size of the base offset and batch length fields, which the batch length excludes. */
 export const LENGTH_OVERHEAD_BYTES = 12;
 export const MAGIC = 2;
 
@@ -35,7 +35,7 @@ export const KNOWN_ATTRIBUTES = 0x7f;
 /** Length, attributes, two deltas, two lengths and a header count of one byte each. */
 export const SMALLEST_RECORD_BYTES = 7;
 
-/** Reads a big-endian int64; what lies beyond 2^53 comes back rounded, and so no safe integer. */
+/** Reads a big-endian int64. Values beyond 2^53 are rounded and are not safe integers. */
 export function readInt64(bytes: Buffer, at: number): number {
   return bytes.readInt32BE(at) * 0x1_0000_0000 + bytes.readUInt32BE(at + 4);
 }

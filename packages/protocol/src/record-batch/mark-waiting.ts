@@ -1,9 +1,9 @@
 /**
- * Batches of clients that know nothing of records that wait (waiting.ts): Kafka's. Their largest timestamp is made to say
- * until when such a record is kept, as our own clients have it say.
+ * Adds delayed-record retention (waiting.ts) to batches from Kafka clients, which are unaware of it. The batch's max
+ * timestamp is raised to the time until which such a record must be retained, as Barnabas clients do themselves.
  *
- * Records are decoded only where the header's name is among their bytes, which costs a hundredth of that to find out. A
- * compressed batch has to be decompressed for it: that is for the port that takes batches of such clients.
+ * Records are decoded only if the header name occurs in their bytes, a search that costs about 1% of decoding.
+ * Compressed batches must be decompressed first, which is left to the Kafka listener.
  */
 import { BarnabasError } from '../errors.js';
 import { setMaxTimestamp, splitBatches, validateBatch } from './header.js';
@@ -14,7 +14,10 @@ import { DELIVER_AT_HEADER, keptUntilMs } from './waiting.js';
 
 const NAME = Buffer.from(DELIVER_AT_HEADER);
 
-/** The same buffer where there is nothing to change. What is no batch, or is damaged, stays as it is for others to refuse. */
+/**
+ * Raises the max timestamp of batches with delayed records. Returns the same buffer if nothing changes. Malformed data
+ * is left for later validation to reject.
+ */
 export function markWaiting(batches: Buffer, { decompresses = false } = {}): Buffer {
   if (!decompresses && !batches.includes(NAME)) return batches;
   let marked: Buffer | undefined;
@@ -33,8 +36,8 @@ export function markWaiting(batches: Buffer, { decompresses = false } = {}): Buf
 }
 
 /**
- * For the batch of a Kafka client's request on its way to the leader, which marks plain batches itself, but decompresses
- * none.
+ * Marks a Kafka client's compressed batch before it is sent to the leader, which marks only uncompressed batches
+ * itself.
  */
 export function markCompressed(batch: Buffer): Buffer {
   const isCompressed = ((batch[ATTRIBUTES_AT + 1] ?? 0) & COMPRESSION_MASK) !== 0;

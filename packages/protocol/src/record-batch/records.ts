@@ -1,9 +1,9 @@
 /**
  * Decodes the records of a batch, one at a time or all at once.
  *
- * The batch header is checked here, its CRC is not: a reader that does not trust the bytes calls
- * validateBatch first. Keys, values and header values are views: of the batch where it is not
- * compressed, of the decompressed bytes otherwise. Copy them to keep them longer than the batch.
+ * The batch header is validated, but the CRC is not: call validateBatch first for untrusted input. Keys, values and
+ * header values are views of the batch, or of the decompressed bytes if it is compressed. Copy any that must outlive
+ * the batch.
  *
  * Record := length attributes timestampDelta offsetDelta key value headerCount (name value)*
  *   length, offsetDelta, headerCount => varint;  timestampDelta => varlong;  attributes => int8
@@ -17,19 +17,19 @@ import { RECORDS_AT, SMALLEST_RECORD_BYTES } from './layout.js';
 import type { BatchHeader, RecordHeader, StoredRecord } from './types.js';
 
 export interface DecodeOptions {
-  /** The most that compressed records may expand to. */
+  /** The maximum size of the records after decompression. */
   readonly maxDecompressedBytes?: number;
 }
 
-/** Where a record's parts stand in a reader's `content`; one object serves for many records. */
+/** The positions of a record's fields in a reader's `content`. One object can be reused for many records. */
 export interface RecordSpan {
   offset: number;
   timestamp: number;
   keyAt: number;
-  /** -1: null. */
+  /** The key length, or -1 for a null key. */
   keyLength: number;
   valueAt: number;
-  /** -1: null. */
+  /** The value length, or -1 for a null value. */
   valueLength: number;
   headers: readonly RecordHeader[];
 }
@@ -38,7 +38,7 @@ const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
 /** A name and a value, each with a length of one byte. */
 const SMALLEST_HEADER_BYTES = 2;
 
-/** All records of the batch at `at`. */
+/** Decodes all records of the batch at position `at`. */
 export function decodeRecords(batch: Buffer, at = 0, options: DecodeOptions = {}): StoredRecord[] {
   const reader = new RecordReader(batch, at, options);
   const records = new Array<StoredRecord>(reader.header.recordCount);
@@ -47,7 +47,7 @@ export function decodeRecords(batch: Buffer, at = 0, options: DecodeOptions = {}
   return records;
 }
 
-/** The records of the batch at `at`, decoded one by one as the caller takes them. */
+/** Lazily decodes the records of the batch at position `at`. */
 export function* iterateRecords(
   batch: Buffer,
   at = 0,
@@ -91,22 +91,22 @@ export class RecordReader {
     this.#varints = new VarintReader(content, 0, content.length);
   }
 
-  /** Records not read yet. */
+  /** The number of unread records. */
   get remaining(): number {
     return this.#remaining;
   }
 
-  /** The records' bytes, decompressed where they were compressed. */
+  /** The bytes of the records, decompressed if necessary. */
   get content(): Buffer {
     return this.#bytes;
   }
 
-  /** Where the next record begins in `content`. */
+  /** The position of the next record in `content`. */
   get position(): number {
     return this.#varints.position;
   }
 
-  /** The next record; only while `remaining` is above 0. */
+  /** Reads the next record. Call it only while `remaining` is greater than 0. */
   read(): StoredRecord {
     const varints = this.#varints;
     const end = this.#recordEnd();
@@ -119,7 +119,7 @@ export class RecordReader {
     return { offset, timestamp, key, value, headers };
   }
 
-  /** The same as `read`, but says only where things stand in `content`: allocates nothing for a record without headers. */
+  /** Like `read`, but only reports positions in `content`. Allocates nothing for a record without headers. */
   readSpan(span: RecordSpan): void {
     const varints = this.#varints;
     const end = this.#recordEnd();
@@ -133,7 +133,7 @@ export class RecordReader {
     this.#endRecord(end);
   }
 
-  /** Checks that nothing stands behind the last record. */
+  /** Verifies that no bytes follow the last record. */
   finish(): void {
     const { position, end } = this.#varints;
     if (position !== end) throw invalid(`${end - position} bytes follow the last record`, position);

@@ -1,10 +1,7 @@
-/**
- * Records and batch headers as the rest of Barnabas sees them. The bytes are in
- * docs/protocols/record-batch.md.
- */
+/** Record and batch header types. The binary format is described in docs/protocols/record-batch.md. */
 import type { CompressionType } from '../compression/types.js';
 
-/** A named value beside a record's own. Names may repeat; order is kept. */
+/** A record header. Names may repeat, and order is preserved. */
 export interface RecordHeader {
   readonly key: string;
   readonly value: Uint8Array | null;
@@ -20,22 +17,22 @@ export interface Record {
   readonly timestamp: number;
 }
 
-/** A record as it stands in the log. Key, value and header values are views of the decoded batch. */
+/** A record as stored in the log. Its key, value and header values are views of the decoded batch. */
 export interface StoredRecord extends Record {
   readonly offset: number;
 }
 
-/** Whose clock a batch's timestamps come from. */
+/** Whether a batch's timestamps were set by the producer or by the broker. */
 export type TimestampType = 'CreateTime' | 'LogAppendTime';
 
-/** The 61 bytes in front of a batch's records. */
+/** The 61-byte header that precedes a batch's records. */
 export interface BatchHeader {
   readonly baseOffset: number;
-  /** The whole batch, its header included. */
+  /** The size of the batch, including its header. */
   readonly sizeInBytes: number;
-  /** -1 before a leader has taken the batch in. */
+  /** The leader's epoch, or -1 until a leader has appended the batch. */
   readonly partitionLeaderEpoch: number;
-  /** CRC32C of everything behind the CRC field itself. */
+  /** The CRC32C of all bytes after the CRC field. */
   readonly crc: number;
   readonly compression: CompressionType;
   readonly timestampType: TimestampType;
@@ -46,20 +43,25 @@ export interface BatchHeader {
   readonly hasDeleteHorizon: boolean;
   readonly lastOffsetDelta: number;
   readonly baseTimestamp: number;
-  /** -1 where no record has a timestamp. Later than that of any record where one waits for its time: see waiting.ts. */
+  /**
+   * The largest record timestamp, or -1 if there is none. Later than every record's timestamp if the batch has a
+   * delayed record (see waiting.ts).
+   */
   readonly maxTimestamp: number;
-  /** -1 without an idempotent producer; then producerEpoch and baseSequence are -1 too. */
+  /**
+   * The producer id, or -1 if the producer is not idempotent, in which case producerEpoch and baseSequence are also -1.
+   */
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** -1 in control batches as well. */
+  /** The first record's sequence number. Also -1 in a coordinator's control batches. */
   readonly baseSequence: number;
-  /** May be less than lastOffsetDelta + 1, and 0, once compaction has removed records. */
+  /** The number of records. After compaction, it may be less than lastOffsetDelta + 1, or even 0. */
   readonly recordCount: number;
   /** baseOffset + lastOffsetDelta. */
   readonly lastOffset: number;
 }
 
-/** What a producer batch carries about its producer, set when the batch is closed or renumbered. */
+/** The producer fields of a batch, set when the batch is closed or renumbered. */
 export interface ProducerState {
   readonly producerId: number;
   readonly producerEpoch: number;

@@ -1,17 +1,19 @@
 /**
- * Records of queues that wait for their time. Retention must not delete them before, and brokers do not decode records
- * on the hot path: so the largest timestamp in a batch's header also counts the time until which such a record is kept.
- * Timestamps of records are not touched.
+ * Retention of delayed queue records. Retention must not delete a record before it is due, and brokers do not decode
+ * records on the hot path. The max timestamp in the batch header therefore also covers the time until which such a
+ * record must be retained. Record timestamps are unchanged.
  */
 import type { Record, RecordHeader } from './types.js';
 
-/** Not delivered by queues before this time: milliseconds since 1970, as text. */
+/** The header that gives a queue record's earliest delivery time, as a string of milliseconds since the Unix epoch. */
 export const DELIVER_AT_HEADER = 'barnabas.deliver.at.ms';
 
 /** Delays a thin client's record by this many milliseconds, by the clock of the node that receives it. */
 const DELAY_HEADER = 'barnabas.delay.ms';
 
-/** A thin client's header as it is stored: a delay becomes a delivery time. A malformed delay is kept as it is. */
+/**
+ * Converts a thin client's header for storage: a delay becomes a delivery time. A malformed delay is left unchanged.
+ */
 export function toStoredHeader(
   { key, value }: { readonly key: string; readonly value?: Buffer | undefined },
   now: number,
@@ -24,8 +26,10 @@ export function toStoredHeader(
 const [MIN_AFTER_MS, MAX_AFTER_MS] = [10 * 60_000, 24 * 3_600_000];
 
 /**
- * Until when retention leaves the record in its log: from its time on as long again as it has waited, but ten minutes at
- * least and a day at most, for workers that are busy or away and for retries. Then it is as old as any record of that time. -1: it waits for no time.
+ * Returns the time until which a delayed record is exempt from retention, or -1 if it is not delayed. This is its
+ * delivery time plus a grace period for retries and for busy or unavailable workers. The grace period equals the delay,
+ * clamped to between ten minutes and one day. After that, the record ages as if it had been written at the returned
+ * time.
  */
 export function keptUntilMs({ headers, timestamp }: Pick<Record, 'headers' | 'timestamp'>): number {
   for (let index = 0; index < headers.length; index++) {
@@ -38,7 +42,7 @@ export function keptUntilMs({ headers, timestamp }: Pick<Record, 'headers' | 'ti
   return -1;
 }
 
-/** The same of a record whose time is known. */
+/** Like `keptUntilMs`, for a record whose delivery time is already known. */
 export function waitsUntilMs(dueMs: number, timestamp: number): number {
   const waitMs = dueMs - Math.max(0, timestamp);
   return Math.min(Number.MAX_SAFE_INTEGER - 1, dueMs + Math.min(MAX_AFTER_MS, Math.max(MIN_AFTER_MS, waitMs)));

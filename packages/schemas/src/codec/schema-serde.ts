@@ -30,6 +30,18 @@ export interface SchemaReader {
 
 const LATEST_MS = 60_000;
 
+/**
+ * Encodes and decodes record keys and values with Avro, Protobuf or JSON schemas from the registry.
+ *
+ * @example
+ * ```ts
+ * import { SchemaSerde } from '@barnabas/schemas';
+ *
+ * const serde = new SchemaSerde(client);
+ * await producer.send({ topic: 'orders', value: await serde.encode('orders-value', { id: 17 }) });
+ * for await (const { value } of consumer) console.log((await serde.decode<{ id: number }>(value))?.id);
+ * ```
+ */
 export class SchemaSerde {
   readonly #schemas: SchemaAdmin;
   readonly #now: () => number;
