@@ -1,7 +1,6 @@
 /**
- * Invariant checks. They stay on in production: a broken invariant is a fault, not an error a
- * client can act on. A role in which an InvariantError is thrown resigns, logs it and ends the
- * process with a non-zero code.
+ * Invariant checks, which stay enabled in production. A violated invariant is a bug, not an error that a client can act
+ * on. A role that throws an InvariantError resigns, logs the error and exits the process with a non-zero status.
  */
 
 /** Facts that explain a failure; every value must be printable as JSON. */

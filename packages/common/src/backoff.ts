@@ -1,4 +1,4 @@
-/** Waiting longer after each failure: exponential with jitter, so that many callers do not return together. */
+/** Exponential backoff with jitter, so that many callers do not retry at the same time. */
 import type { Random } from './random.js';
 
 export interface BackoffLimits {

@@ -1,4 +1,4 @@
-/** Places in sorted lists. */
+/** Binary search in sorted lists. */
 
 /**
  * The index of the first item that `isBefore` does not hold for, or the length where it holds for all. It must hold for the

@@ -1,4 +1,4 @@
-/** A promise with its ends exposed, for code that answers later from elsewhere. */
+/** A promise with its resolve and reject functions exposed, so that other code can settle it later. */
 export interface Deferred<T> {
   readonly promise: Promise<T>;
   resolve(value: T): void;

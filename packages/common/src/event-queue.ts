@@ -1,9 +1,9 @@
 /**
- * Runs jobs one at a time in the order they came. In Node, races live at `await`; a component
- * whose every change of state goes through one queue has none.
+ * Runs jobs one at a time in FIFO order. In Node.js, races occur across `await`, so a component that makes all its
+ * state changes through one queue has none.
  *
- * A job that rejects rejects its own promise and the queue goes on; closing rejects what has
- * not started and waits for what has.
+ * A failed job rejects only its own promise, and the queue continues. Closing the queue rejects pending jobs and waits
+ * for the running one.
  */
 export class EventQueue {
   readonly #jobs: { run: () => Promise<void>; refuse: (error: Error) => void }[] = [];

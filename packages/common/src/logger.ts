@@ -1,6 +1,6 @@
 /**
- * The logging port. A message is a fixed sentence for a person; what varies goes into facts.
- * warn and error say what an operator can do (`action`).
+ * The logging interface. A message is a fixed, human-readable sentence, and variable data goes in its facts. Warnings
+ * and errors tell the operator what to do (`action`).
  */
 export type LogFacts = Readonly<Record<string, unknown>>;
 

@@ -1,4 +1,6 @@
-/** Which brokers share a machine: replicas of a partition are kept apart by it. Pure. */
+/**
+ * Determines which brokers share a machine, so that a partition's replicas can be placed on different machines. Pure.
+ */
 
 export interface BrokerPlace {
   readonly id: number;

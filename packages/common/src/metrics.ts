@@ -1,6 +1,6 @@
 /**
- * The metrics port. Names are Prometheus style with the unit last (`barnabas_produce_bytes_total`);
- * label names are fixed when a metric is made. Hot paths count once a batch, never once a record.
+ * The metrics interface. Names follow Prometheus conventions, with the unit last (`barnabas_produce_bytes_total`).
+ * Label names are fixed when a metric is created. Hot paths update metrics per batch, never per record.
  */
 export type Labels = Readonly<Record<string, string | number>>;
 

@@ -1,4 +1,4 @@
-/** The port through which a role finds out whether a process listens at an address. */
+/** The interface that a role uses to check whether a process is listening at an address. */
 
 /**
  * Opens a TCP connection and closes it again. 'refused' means that the host is up and nothing listens there; any other

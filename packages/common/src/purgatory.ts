@@ -1,10 +1,10 @@
 /**
- * Where requests wait for a condition or for their deadline, whichever comes first. Completion is
- * the owner's business: it removes the entry. Expiry is found here.
+ * Holds delayed requests until a condition is met or their deadline passes. The owner completes a request by removing
+ * its entry, and this module detects expiry.
  *
- * Deadlines are gathered into buckets of RESOLUTION_MS, so adding and removing cost one set
- * operation and an expired entry comes out at most that much late, never early. Completed entries
- * leave at once: nothing of an answered request stays behind until its deadline.
+ * Deadlines are grouped into buckets of RESOLUTION_MS, so adding or removing an entry costs one set operation. An entry
+ * expires at most that much late, and never early. Completed entries are released immediately instead of being retained
+ * until their deadline.
  */
 
 export interface Deadlined {

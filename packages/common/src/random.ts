@@ -1,4 +1,4 @@
-/** Randomness as a port. Cores take a Random; only composition roots decide where it comes from. */
+/** The randomness interface. Cores receive a Random, and only composition roots choose its implementation. */
 import { xoroshiro128plus } from 'pure-rand/generator/xoroshiro128plus';
 
 export interface Random {

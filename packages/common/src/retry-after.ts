@@ -1,4 +1,4 @@
-/** A server that asks for more would be taken for broken. */
+/** The longest delay that is honored. A server that asks for more is assumed to be faulty. */
 const MOST_DELAY_MS = 86_400_000;
 
 /** The header Retry-After in milliseconds: seconds or a date, in any of the three forms that HTTP has (RFC 9110, 5.6.7). */

@@ -1,4 +1,4 @@
-/** Time as a port: production code gets the system's, tests and the simulator a virtual one. */
+/** The time interface. Production code uses the system clock, while tests and the simulator use a virtual one. */
 
 export interface Clock {
   /** Milliseconds since the Unix epoch; may jump. For timestamps that people and records see. */

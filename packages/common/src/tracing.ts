@@ -1,8 +1,9 @@
 /**
- * The tracing port: spans with W3C trace contexts. Where tracing is off there is no tracer, and no span is made.
+ * The tracing interface: spans with W3C trace contexts. When tracing is disabled, there is no tracer and no spans are
+ * created.
  *
- * Spans are sent as OTLP in JSON without OpenTelemetry's libraries: those follow a request through Node's async hooks,
- * which slows every promise, and patch libraries as they load. Here the context travels in messages.
+ * Spans are exported as OTLP JSON without the OpenTelemetry libraries, which track requests through Node.js async hooks
+ * (slowing every promise) and patch libraries at load time. Here, the context is propagated in messages.
  */
 
 /** Name of the header that carries a trace context, in gRPC metadata and in records. */

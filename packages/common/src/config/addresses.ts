@@ -1,6 +1,6 @@
 /**
- * Network addresses in configuration, in Kafka's forms: `host:port`, listeners
- * `CLIENT://host:port,…`, quorum voters `1@host:port,…`. An IPv6 host stands in brackets.
+ * Parses network addresses in Kafka's formats: `host:port`, listeners (`CLIENT://host:port,…`) and quorum voters
+ * (`1@host:port,…`). IPv6 hosts are enclosed in brackets.
  */
 import { custom, integer } from './types.js';
 import type { ConfigType } from './types.js';

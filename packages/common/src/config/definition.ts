@@ -1,11 +1,11 @@
 /**
- * A configuration as a whole: its keys with their types, defaults and meaning, and how given values
- * become a checked, frozen object under Kafka's own key names.
+ * Configuration definitions: keys with their types, defaults and descriptions. A definition parses input values into a
+ * validated, frozen object that uses Kafka's key names.
  *
  * Invariants:
  *   DE1  a parsed configuration has a value of the right type for every key of its definition
- *   DE2  the text of a sensitive value appears in no message, description or schema
- *   DE3  every parsed configuration remembers where each of its values came from (`entries`)
+ *   DE2  a sensitive value never appears in a message, description or schema
+ *   DE3  a parsed configuration records the source of each of its values (`entries`)
  */
 import { z } from 'zod';
 import { shown, throwProblems } from './error.js';

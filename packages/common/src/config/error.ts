@@ -1,9 +1,9 @@
 /**
- * What is wrong with a configuration, in words that let a person repair it: the key, what was
- * given and where, what is allowed, and for an unknown key the nearest known one.
+ * Configuration errors. Each problem gives the key, the value and its source, the allowed values, and for an unknown
+ * key the closest known one.
  *
- * A ConfigError lists every problem found, not only the first. At an API edge it becomes a
- * BarnabasError INVALID_CONFIG; a process that reads its own configuration prints it and ends.
+ * A ConfigError lists every problem found, not only the first. At an API boundary it becomes a BarnabasError with
+ * INVALID_CONFIG. A process whose own configuration is invalid prints the error and exits.
  */
 
 export interface ConfigProblem {

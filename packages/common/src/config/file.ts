@@ -1,7 +1,6 @@
 /**
- * Reads a configuration file. Keys may be dotted or nested, as the writer likes. Scalars stay text,
- * so that a value in a file is read by the same rules as one in the environment (and 007 or 1.10
- * mean what they say).
+ * Reads a configuration file. Keys may be dotted or nested. Scalars remain strings, so that file values are parsed by
+ * the same rules as environment variables, and values such as 007 or 1.10 are preserved.
  */
 import type * as Yaml from 'yaml';
 import { TextFileError, readTextFile } from '../text/text-file.js';

@@ -1,4 +1,4 @@
-/** Who reaches a host, and how Node listens on it. */
+/** Classifies hosts as loopback, and maps them to the address that Node.js listens on. */
 
 /** Whether only this machine reaches the host. Brackets around an IPv6 address do not matter. */
 export function isLoopback(host: string): boolean {

@@ -1,6 +1,6 @@
 /**
- * Configuration: typed definitions under Kafka's own key names, and the sources that values come
- * from. Pure; reading files is `loadYaml` of @barnabas/common/node.
+ * Typed configuration definitions that use Kafka's key names, and the sources of their values. Pure: files are read by
+ * `loadYaml` in @barnabas/common/node.
  */
 export * from './addresses.js';
 export * from './definition.js';

@@ -1,6 +1,6 @@
 /**
- * What to do with keys of Kafka's brokers that are none here: people bring their server.properties. Consulted only for
- * keys that no definition knows, so that an entry does no harm when its key comes to exist.
+ * Handles Kafka broker keys that Barnabas does not have, since users bring their existing server.properties. The table
+ * is consulted only for undefined keys, so an entry is harmless if its key is added later.
  */
 
 /** The key that does here what theirs does there, or how the same is said. */

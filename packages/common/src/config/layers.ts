@@ -1,8 +1,8 @@
 /**
- * Where configuration values come from and which wins: flags over environment over file over
- * default. This file turns each source into texts by key; definition.ts reads the texts.
+ * Configuration sources and their precedence, from highest to lowest: flags, environment, file, defaults. This module
+ * converts each source to strings by key, and definition.ts parses them.
  *
- * A key that no definition knows is refused wherever it comes from, with the nearest known one.
+ * An unknown key is rejected from any source, and the error suggests the closest known key.
  */
 import { closest, distance } from 'fastest-levenshtein';
 import { shown, throwProblems } from './error.js';

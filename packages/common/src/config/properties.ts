@@ -1,6 +1,6 @@
 /**
- * Java's properties files, in which Kafka has its configuration: `key=value` lines, with `#` or `!` for comments, a
- * backslash at the end of a line that goes on, and escapes. Pure.
+ * Parses Java properties files, Kafka's configuration format: `key=value` lines, `#` or `!` comments, backslash line
+ * continuations, and escapes. Pure.
  */
 
 export interface Property {

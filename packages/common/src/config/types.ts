@@ -1,8 +1,7 @@
 /**
- * The types that a configuration value can have. Whatever a value comes from (a flag, the
- * environment, YAML, a metadata record) it is text first and is read by the same rules, so that no
- * source accepts what another refuses. What a type accepts beyond its shape is a zod schema, which
- * also gives the JSON schema.
+ * Configuration value types. Every value starts as a string and is parsed by the same rules, whether it comes from a
+ * flag, the environment, YAML or a metadata record, so all sources accept the same values. Further constraints are
+ * expressed as a zod schema, which also provides the JSON schema.
  *
  * Invariant: read(write(value)) equals value, for every value that the type accepts.
  */

@@ -1,4 +1,4 @@
-/** Cuts encoded input into numbered lines at LF, CRLF or CR. Never holds more than one line of the maximum length. */
+/** Splits encoded input into numbered lines at LF, CRLF or CR. Buffers at most one line of the maximum length. */
 import type { EncodedInput } from './encoded-input.js';
 
 export interface Line {

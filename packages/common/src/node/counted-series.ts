@@ -1,8 +1,9 @@
 /**
- * Counters and histograms for prom-client's registry, which writes their page. They count in plain numbers: prom-client's
- * own check, sort and join the labels at each count, and a broker counts ten times for each batch.
+ * Counters and histograms that prom-client's registry renders. They accumulate in plain numbers, because prom-client's
+ * own types validate, sort and join the labels on every update, and a broker makes ten updates per batch.
  *
- * Bounded: a metric keeps MAX_SERIES sets of labels. Further sets are counted together, with OTHERS as the value of each label.
+ * Cardinality is bounded: a metric keeps MAX_SERIES label sets. Additional sets are aggregated into one series, with
+ * every label set to OTHERS.
  */
 import type { Counter, Histogram, Labels, MetricOptions } from '../metrics.js';
 

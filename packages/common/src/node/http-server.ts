@@ -1,10 +1,10 @@
 /**
- * What every process serves over HTTP, for probes and for Prometheus:
- *   GET /livez   /health/live    200 while the process answers
- *   GET /readyz  /health/ready   200 while its roles serve, else 503 with the reason
+ * The HTTP endpoints that every process serves for probes and Prometheus:
+ *   GET /livez   /health/live    200 while the process is responsive
+ *   GET /readyz  /health/ready   200 while its roles are serving, otherwise 503 with the reason
  *   GET /healthz                 the same as /readyz
- *   GET /metrics                 Prometheus' text format, of the whole process
- * A process may add sites below paths of their own. Everything else takes GET and HEAD alone.
+ *   GET /metrics                 metrics of the whole process, in Prometheus text format
+ * A process may mount additional sites under their own paths. All other paths accept only GET and HEAD.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';

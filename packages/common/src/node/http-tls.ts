@@ -1,9 +1,9 @@
 /**
- * TLS before an HTTP server, on the same port. The first byte of a connection tells whether it comes by TLS; renewed
- * certificates are for the next connections, and open ones go on.
+ * Terminates TLS in front of an HTTP server, on the same port. A connection's first byte shows whether it uses TLS.
+ * Renewed certificates apply to new connections, and existing connections stay open.
  *
- * Certificates of clients are asked for, and a handshake never fails for want of one: probes have none. The server decides
- * by `refusalOf` what is answered.
+ * Client certificates are requested, but a missing one never fails the handshake, because probes have none. The server
+ * uses `refusalOf` to decide which requests to serve.
  */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';

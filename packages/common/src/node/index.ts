@@ -1,4 +1,7 @@
-/** The system's clock, timers and randomness, the pino logger, the Prometheus registry, what a process serves over HTTP and the modules of an operator's own: for composition roots and tests. */
+/**
+ * Node.js implementations for composition roots and tests: the system clock, timers and randomness, the pino logger,
+ * the Prometheus registry, the HTTP endpoints, and the loader for operator-supplied modules.
+ */
 export * from './http-server.js';
 export type { HttpTls } from './http-tls.js';
 export * from './otlp-tracer.js';

@@ -1,6 +1,6 @@
 /**
- * Sends spans to a collector by OTLP over HTTP, in JSON. Never holds anybody up: what the collector does not take is
- * dropped, and spans beyond the buffer too.
+ * Exports spans to a collector as JSON, using OTLP over HTTP. It never blocks callers: spans are dropped if the
+ * collector does not accept them or the buffer is full.
  */
 import { randomBytes } from 'node:crypto';
 import type { Logger } from '../logger.js';

@@ -1,4 +1,7 @@
-/** JavaScript modules that an operator has written, which a configuration key names by their path as Kafka names a class. */
+/**
+ * Loads operator-supplied JavaScript modules. A configuration key gives the module's path, where Kafka would take a
+ * class name.
+ */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 

@@ -1,9 +1,9 @@
 /**
- * The logging port over pino: one JSON object a line on the given stream.
+ * Implements the logging interface with pino, writing one JSON object per line to the given stream.
  *
- * Lines are handed to the operating system without waiting for it: a pipe whose reader does not empty it would
- * otherwise stop the whole process, heartbeats included. They are written out when the process ends by
- * itself, a fault included; a SIGKILL may cost the last of them. Lines that a reader leaves for long are dropped.
+ * Writes are asynchronous, because a full pipe would otherwise block the whole process, including its heartbeats.
+ * Buffered lines are flushed when the process exits, even after a fatal error, but SIGKILL may lose the last ones.
+ * Lines are dropped if the reader stalls for a long time.
  */
 import { pino } from 'pino';
 import type { DestinationStream, Logger as Pino } from 'pino';

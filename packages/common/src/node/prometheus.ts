@@ -1,4 +1,7 @@
-/** The metrics port over prom-client. One registry serves all roles of a process. Sets of labels are bounded (counted-series.ts). */
+/**
+ * Implements the metrics interface with prom-client. All roles in a process share one registry. Label cardinality is
+ * bounded (counted-series.ts).
+ */
 import { performance } from 'node:perf_hooks';
 import * as prometheus from 'prom-client';
 import type { Labels, MetricOptions, Metrics, Sample } from '../metrics.js';

@@ -1,4 +1,4 @@
-/** The operating system's time and randomness behind the ports of common. */
+/** Implements the time and randomness interfaces using the operating system. */
 import { randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Random } from '../random.js';

@@ -1,4 +1,4 @@
-/** The PortProbe over real sockets. */
+/** Implements PortProbe with real TCP sockets. */
 import { connect } from 'node:net';
 import type { PortProbe } from '../port-probe.js';
 

@@ -1,6 +1,6 @@
 /**
- * Values of configuration keys as people type them: `retention.ms=7d`, `max.message.bytes=2MB`. What has no unit, or none
- * that the key could have, stays as it is, so that the cluster judges it.
+ * Parses configuration values with units, such as `retention.ms=7d` and `max.message.bytes=2MB`. A value without a unit
+ * that applies to its key is passed on unchanged, for the cluster to validate.
  */
 import { parseSpan } from './durations.js';
 

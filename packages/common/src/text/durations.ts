@@ -1,4 +1,4 @@
-/** Parses durations as people type them. */
+/** Parses human-readable durations. */
 import { parseTypedTime } from './times.js';
 
 const DURATION = /^P(?=\d|T\d)(?:(\d+)W)?(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d{1,3})?)S)?)?$/;

@@ -1,13 +1,12 @@
 /**
- * The text of files that people and programs save: UTF-8, or UTF-16 in either byte order, with or without a byte order
- * mark. Other encodings cannot be told apart, so text that is neither is refused, with the line that shows it, unless
- * the caller names its encoding. Pure.
+ * Decodes text files in UTF-8 or UTF-16 (either byte order), with or without a byte order mark. Other encodings cannot
+ * be detected, so unless the caller specifies one, such text is rejected with the offending line. Pure.
  *
- *   decodeText(bytes)              a whole file
- *   new TextReader().push(chunk)   a file that comes in chunks
- *   detectEncoding(start)          for a caller that has to keep positions in bytes
+ *   decodeText(bytes)              decodes a whole file
+ *   new TextReader().push(chunk)   decodes a file in chunks
+ *   detectEncoding(start)          for callers that must track byte positions
  *
- * A byte order mark is never part of the text. Line ends are left as they are: `linesOf` takes those of every system.
+ * The byte order mark is always stripped. Line endings are preserved, and `linesOf` accepts those of every platform.
  */
 import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';

@@ -1,4 +1,4 @@
-/** Text as people and programs write it: encodings, files, times. */
+/** Text utilities: encodings, text files and timestamps. */
 export * from './distinguished-names.js';
 export * from './encoding.js';
 export * from './limits.js';

@@ -1,4 +1,4 @@
-/** Reads a text file that a person or a program has saved for this one, in whatever encoding it tells. */
+/** Reads a user-supplied text file, detecting its encoding. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { TextEncodingError, decodeText } from './encoding.js';
 import { MAX_FILE_BYTES, tooLarge } from './limits.js';

@@ -1,8 +1,8 @@
 /**
- * Points in time as people and programs write them. Everything that takes one reads it here. Pure.
+ * The single parser for timestamps supplied by users and applications. Pure.
  *
- * Without a zone a time is UTC, as Kafka's tools have it. Of `01/02/2024` nobody can say which number is the month, so it
- * is refused, unless the caller has a rule.
+ * A time without a zone is UTC, as in Kafka's tools. An ambiguous date such as `01/02/2024` is rejected unless the
+ * caller supplies a rule for it.
  */
 
 /** For messages: what `parseTime` takes. */

@@ -1,4 +1,7 @@
-/** Why a file or a directory cannot be made, in words: Node says ENOENT of a read-only file system. */
+/**
+ * Explains why a file or directory cannot be created. Node.js reports ENOENT for a read-only file system, which is
+ * misleading.
+ */
 import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 
