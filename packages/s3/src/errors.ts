@@ -1,4 +1,4 @@
-/** Turns the SDK's errors into one error type that says whether a retry may succeed. */
+/** Converts the SDK's errors to a single error type that indicates whether the request is retriable. */
 import { retryAfterMs } from '@barnabas/common/retry-after';
 
 export class S3Error extends Error {

@@ -1,4 +1,4 @@
-/** The requests to a bucket, as commands of the AWS SDK. Importing this file loads the SDK. */
+/** Implements bucket requests with AWS SDK commands. Importing this file loads the SDK. */
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import {

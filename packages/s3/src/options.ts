@@ -1,4 +1,4 @@
-/** The settings of a bucket and the shapes of its requests. Free of the SDK's types, so that importers do not need it. */
+/** Bucket settings and request types. They do not use the SDK's types, so importers do not depend on the SDK. */
 
 export const SSE_ALGORITHMS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
 
