@@ -1,4 +1,4 @@
-/** The connectors in the box, by the names that `connector.class` has for them. */
+/** The bundled connectors, by `connector.class` name. */
 import type { Connector } from '@barnabas/connect';
 import { amqpSink } from './amqp/sink.js';
 import { amqpSource } from './amqp/source.js';

@@ -1,4 +1,4 @@
-/** Connections to RabbitMQ and other brokers of AMQP 0.9.1, and the configuration keys that say where they are. */
+/** Connections to RabbitMQ and other AMQP 0.9.1 brokers, and their configuration keys. */
 import type { ChannelModel } from 'amqplib';
 import type { ConfigKey } from '@barnabas/connect';
 import type { Settings } from '../shared/settings.js';

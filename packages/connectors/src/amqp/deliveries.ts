@@ -1,8 +1,9 @@
 /**
- * Knows which messages the topic has already, by their ids. Pure.
+ * Deduplicates redelivered messages by id. Pure.
  *
- * The ids of what was handed over are the offset in Connect, stored with the records. After a crash the broker sends again
- * what was not acknowledged, with a mark: what was stored just before is found here, and only acknowledged.
+ * The ids of the messages handed to the runtime form the Connect source offset, which is stored with the records. After
+ * a crash, the broker redelivers unacknowledged messages with the redelivered flag. Those that were already stored are
+ * recognized here and only acknowledged.
  */
 export class Deliveries {
   /** The newest last. */

@@ -1,6 +1,6 @@
 /**
- * What amqplib does not tell by its interface: the largest frame that was agreed on, and the headers of messages as they
- * came. Both are taken from its connection, whose members are looked for and not relied on.
+ * Extracts two things that amqplib's API does not expose: the negotiated maximum frame size and the raw message
+ * headers. Both come from internals of its connection object, which are checked for instead of assumed.
  */
 import type { ChannelModel } from 'amqplib';
 import { readTable } from './tables.js';

@@ -1,6 +1,6 @@
 /**
- * One connection that publishes messages and waits until the broker has them. It does not connect again: its owner makes
- * another one.
+ * A connection that publishes messages and waits for the broker's confirmation. It does not reconnect: its owner
+ * creates a new one.
  */
 import type { ChannelModel, ConfirmChannel, Options } from 'amqplib';
 import { BrokenOff, RefusedMessage } from '../shared/sender.js';

@@ -1,6 +1,6 @@
 /**
- * Publishes records to an exchange, and waits until the broker has them. After a crash some may come twice, with the same
- * message id: topic, partition and offset of the record, unless it brings one.
+ * Publishes records to an exchange and waits for the broker's confirmation. A crash may cause duplicates, which have
+ * the same message id: the record's own if it has one, otherwise its topic, partition and offset.
  */
 import { createHash } from 'node:crypto';
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';

@@ -1,8 +1,9 @@
 /**
- * Takes messages from queues. One is acknowledged when its record is committed, and the broker keeps it until then.
+ * Consumes messages from queues. A message is acknowledged once its record is committed, and the broker retains it
+ * until then.
  *
- * After a crash the broker sends again what was not acknowledged. If messages have an id, those that the topic has already
- * are known by it: see deliveries.ts. A lost connection ends the task, and its next run begins from there too.
+ * After a crash, the broker redelivers unacknowledged messages. Messages that have an id are deduplicated; see
+ * deliveries.ts. A lost connection ends the task, and its next run recovers in the same way.
  */
 import { createHash } from 'node:crypto';
 import { timeOfField } from '@barnabas/connect';

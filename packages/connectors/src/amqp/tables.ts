@@ -1,8 +1,8 @@
 /**
- * Field tables of AMQP 0-9-1, which headers are, with all digits and types: amqplib rounds integers beyond 2^53. Tags are
- * those of RabbitMQ's errata. Pure.
+ * AMQP 0-9-1 field tables, the format of message headers, with full precision and types, because amqplib rounds
+ * integers beyond 2^53. Type tags follow RabbitMQ's errata. Pure.
  *
- *   name: 1 byte of length, text      value: 1 byte of tag, then what the tag says
+ *   name: 1-byte length, text      value: 1-byte tag, then data of that type
  */
 import { numberOfFloat } from '@barnabas/protocol';
 

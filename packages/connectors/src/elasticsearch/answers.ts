@@ -1,4 +1,4 @@
-/** What the answer to a `_bulk` request says of each document: written, to be sent again, or refused. Pure. */
+/** Classifies each document in a `_bulk` response as written, retriable or rejected. Pure. */
 import type { SinkRecord } from '@barnabas/connect';
 import { FinalError } from '../shared/retry.js';
 import type { Action } from './documents.js';

@@ -1,4 +1,4 @@
-/** Requests to the nodes of a search cluster, in turn, over connections that stay open. */
+/** Sends requests to the nodes of a search cluster in rotation, over persistent connections. */
 import http from 'node:http';
 import https from 'node:https';
 import type { Settings } from '../shared/settings.js';

@@ -1,8 +1,8 @@
 /**
- * What the sink does with a record: the action of a `_bulk` request that it becomes. Pure.
+ * Converts a record to a `_bulk` action. Pure.
  *
- * A document of a key has the offset of its newest record as external version, so that the server itself refuses what
- * is older, whoever sends it. The same version is taken again: a topic that is read anew renews its documents.
+ * A keyed document uses the offset of its latest record as its external version, so the server rejects older writes
+ * from any sender. An equal version is accepted, so reprocessing a topic rewrites its documents.
  */
 import { timeOfField } from '@barnabas/connect';
 import type { SinkRecord } from '@barnabas/connect';

@@ -1,4 +1,4 @@
-/** Configuration keys of the Elasticsearch sink: those of Confluent's, as far as they have a meaning here. */
+/** Configuration keys of the Elasticsearch sink. They match those of Confluent's sink where applicable. */
 import type { ConfigKey } from '@barnabas/connect';
 import { atLeast, notEmpty, oneOf, splitList } from '../shared/settings.js';
 import { tlsKeys } from '../shared/tls.js';

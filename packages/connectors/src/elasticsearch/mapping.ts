@@ -1,4 +1,6 @@
-/** The mapping of an index for records with a schema, so that numbers and times have their types from the start. Pure. */
+/**
+ * Derives an index mapping from a record schema, so that numbers and times have the correct types from the start. Pure.
+ */
 import type { Schema } from '@barnabas/connect';
 
 type Mapping = Readonly<Record<string, unknown>>;

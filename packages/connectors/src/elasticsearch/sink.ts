@@ -1,6 +1,6 @@
 /**
- * Writes records to Elasticsearch or OpenSearch, each once: a record that comes again has the id and the version that it
- * had, so that it changes nothing. `put` ends when the server has all documents.
+ * Writes records to Elasticsearch or OpenSearch exactly once: a redelivered record has the same id and version, so it
+ * changes nothing. `put` resolves once the server has all the documents.
  */
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { FinalError, retried } from '../shared/retry.js';

@@ -1,6 +1,6 @@
 /**
- * Text of log files in one encoding. What is no text in it is not lost without a word: the caller is told, and bytes
- * that are not UTF-8 are read as windows-1252, in which each byte is a character of its own.
+ * Decodes log files in a given encoding. Invalid bytes are never dropped silently: the caller is notified, and invalid
+ * UTF-8 is decoded as windows-1252, which maps each byte to a distinct character.
  */
 import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';

@@ -1,4 +1,7 @@
-/** Finds the files that path patterns name: `*` and `?` within a name, `**` for any folders, a folder for its files. */
+/**
+ * Finds files by glob pattern. `*` and `?` match within a name, `**` matches any directories, and a directory matches
+ * its files.
+ */
 import fs from 'node:fs/promises';
 import path from 'node:path';
 

@@ -1,6 +1,6 @@
 /**
- * Which files of a log are in its folder, for all logs that one task follows. A folder is listed again only once it has
- * changed, so that a look at many logs of one folder costs one listing.
+ * Finds each log's files in its directory, for all logs that a task follows. A directory is listed again only after it
+ * changes, so checking many logs in one directory costs a single listing.
  */
 import fs from 'node:fs/promises';
 import path from 'node:path';

@@ -1,8 +1,9 @@
 /**
- * Which files carry one log, in the order of their lines, and where reading goes on. Does no I/O.
+ * Orders the files that make up a log and determines where to resume reading. Performs no I/O.
  *
- * A log is a path that a program writes to. Rotation renames its file or copies and truncates it, so older lines are in
- * files beside it. A position counts for the file with the same bytes at that position, whatever its name is now.
+ * A log is a path that a program writes to. Rotation renames the file, or copies and truncates it, so older lines are
+ * in sibling files. A stored position applies to the file that has the same bytes at that position, whatever its
+ * current name.
  */
 import type { Checkpoint } from '@barnabas/connect';
 

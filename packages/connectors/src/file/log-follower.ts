@@ -1,11 +1,11 @@
 /**
- * Reads one log through its rotations, from a position on: the file at its path and, before it, the older files that
- * hold lines not yet read. It keeps a renamed or deleted file open until all its lines are read, unless it is told to
- * close; then it finds its place again by the bytes there.
+ * Follows one log across rotations from a given position: first the older files that have unread lines, then the file
+ * at the log's path. A renamed or deleted file stays open until it is fully read. If the follower is closed earlier, it
+ * later recovers its position by matching the bytes there.
  *
  * Invariants:
- *   - each line comes once, in order, with the offset from which reading goes on behind it
- *   - a log at rest has no line that was not read, and nothing has changed since it was seen so
+ *   - each line is returned once, in order, with the offset at which reading resumes after it
+ *   - an idle log has no unread lines, and has not changed since it was found idle
  */
 import { createReadStream, createWriteStream } from 'node:fs';
 import type { BigIntStats } from 'node:fs';

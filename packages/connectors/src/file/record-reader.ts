@@ -1,9 +1,9 @@
 /**
- * Cuts the bytes of a text file into records: lines, or several lines from one that matches a pattern up to the next.
- * Does no I/O. Keeps the bytes of the unfinished record only.
+ * Splits a text file into records: single lines, or multiline records that run from one line matching a pattern to the
+ * next. Performs no I/O, and buffers only the incomplete record.
  *
- * Invariant: the records cover the file without gap or overlap, but for a byte order mark; `end` is where the next one
- * begins.
+ * Invariant: apart from a byte order mark, the records cover the file without gaps or overlaps; `end` is where the next
+ * one begins.
  */
 import { TextEncodingError, detectEncoding } from '@barnabas/connect';
 import type { Checkpoint } from '@barnabas/connect';

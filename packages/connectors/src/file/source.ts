@@ -1,8 +1,9 @@
 /**
- * The file source: follows files and writes a record for each line, group of lines, CSV row or JSON value.
- * `FileStreamSourceConnector` is the same with Kafka's keys, for one file and without keys and headers.
+ * The file source, which follows files and writes a record for each line, group of lines, CSV row or JSON value.
+ * `FileStreamSourceConnector` is a variant with Kafka's configuration keys, which reads one file and writes no record
+ * keys or headers.
  *
- * A source partition is a log's path, as in Kafka; its offset is a FileOffset.
+ * As in Kafka, the source partition is the log's path. Its offset is a FileOffset.
  */
 import fs from 'node:fs/promises';
 import path from 'node:path';

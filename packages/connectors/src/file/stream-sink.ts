@@ -1,4 +1,6 @@
-/** Kafka's FileStreamSink: appends each record's value to one file, as a line. After a crash lines may come twice. */
+/**
+ * Kafka's FileStreamSink, which appends each record's value to a file as one line. A crash may cause duplicate lines.
+ */
 import fs from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask } from '@barnabas/connect';

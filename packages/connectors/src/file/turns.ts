@@ -1,6 +1,6 @@
 /**
- * Whose turn it is among the logs of one task. Logs with news are read in turns, a piece at a time; those at rest cost
- * one look each from time to time, and the looks of all take a small part of the time.
+ * Schedules reads among the logs of one task. Logs with new data are read round-robin, one chunk at a time. Idle logs
+ * are checked periodically, and these checks are limited to a small fraction of the time.
  */
 import type { FollowedRecord, LogFollower } from './log-follower.js';
 

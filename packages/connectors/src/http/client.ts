@@ -1,4 +1,4 @@
-/** Requests of the HTTP connectors: what the configuration says of them, and which failures may pass. */
+/** The HTTP connectors' client: request settings, and the classification of retriable failures. */
 import type { ConfigKey } from '@barnabas/connect';
 import { retryAfterMs } from '@barnabas/protocol';
 import { textOf, withoutMark } from '../shared/charset.js';

@@ -1,4 +1,4 @@
-/** Finds records in the JSON that a server answers with, and tells new ones from those that were read. Pure. */
+/** Extracts records from a JSON response and separates new ones from those already read. Pure. */
 import { createHash } from 'node:crypto';
 import { timeOfField } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';

@@ -1,6 +1,6 @@
 /**
- * Sends records to a server, in batches of one partition and in order. After a crash a batch may come twice: the header
- * Idempotency-Key names its topic, partition and offsets, by which the server can tell.
+ * Sends records to an HTTP server in order, in single-partition batches. A batch may be resent after a crash. The
+ * server can deduplicate it by the Idempotency-Key header, which contains the topic, partition and offsets.
  */
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { contentKey } from '../objects/connectors.js';

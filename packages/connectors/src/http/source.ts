@@ -1,4 +1,4 @@
-/** Asks a server for JSON again and again, and writes its new records. */
+/** Polls an HTTP server for JSON and writes the new records. */
 import type {
   ConfigKey,
   Connector,

@@ -1,4 +1,4 @@
-/** What the headers of an answer say of the next question: whether something is new, and where the next page is. Pure. */
+/** Reads the response headers that shape the next request: cache validators and the link to the next page. Pure. */
 
 /** Of an answer. They belong to the address that it came from (RFC 9110, 8.8). */
 export function validatorsOf(headers: Headers): Readonly<Record<string, string>> {

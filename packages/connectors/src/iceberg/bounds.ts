@@ -1,4 +1,4 @@
-/** The least and the greatest value of a column, in Iceberg's binary form of single values. */
+/** A column's lower and upper bounds, in Iceberg's binary single-value serialization. */
 import { decimalOf } from './schema.js';
 
 /** So many characters of a text are enough to choose files by. */

@@ -1,6 +1,6 @@
 /**
- * A REST catalog as Iceberg's OpenAPI description has it. Changes are sent once: whoever commits looks first whether a
- * change without an answer was made.
+ * A client for Iceberg's REST catalog, following its OpenAPI specification. Updates are not retried here: if a commit
+ * gets no response, the caller first checks whether it was applied.
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { FinalError, retried } from '../shared/retry.js';

@@ -1,4 +1,4 @@
-/** The configuration of the Iceberg sink. Names are those of Iceberg's own sink, as far as it has them. */
+/** The Iceberg sink's configuration. Key names match those of Iceberg's own sink where it has an equivalent. */
 import { randomUUID } from 'node:crypto';
 import type { ConfigKey, Connector, ConnectorConfig } from '@barnabas/connect';
 import { retrySignals } from '../shared/retry.js';

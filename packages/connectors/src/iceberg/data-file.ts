@@ -1,4 +1,4 @@
-/** Rows as a Parquet file whose columns have Iceberg's ids, and what a manifest tells of it. */
+/** Writes rows as a Parquet file with Iceberg field ids, and collects the file's manifest metadata. */
 import type { SchemaElement } from 'hyparquet' with { 'resolution-mode': 'import' };
 import { boundOf, lower, upper } from './bounds.js';
 import type { ColumnType, StructType } from './metadata.js';

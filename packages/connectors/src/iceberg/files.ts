@@ -1,4 +1,4 @@
-/** Files by the addresses that tables have for them: `s3://BUCKET/NAME`, `file:///PATH` or a plain path. */
+/** Accesses files by their locations in table metadata: `s3://BUCKET/NAME`, `file:///PATH` or a plain path. */
 import { fileURLToPath } from 'node:url';
 import { S3Store } from '../objects/s3.js';
 import { FolderStore } from '../objects/store.js';

@@ -1,6 +1,6 @@
 /**
- * Manifests, which list data files, and the manifest lists of snapshots, in the form of format version 2. Field ids are
- * those of Iceberg's specification. Does no I/O.
+ * Manifests, which list data files, and the manifest lists of snapshots, in format version 2. Field ids follow the
+ * Iceberg specification. Performs no I/O.
  */
 import { readAvro, writeAvro } from './avro.js';
 import type { AvroField, AvroType } from './avro.js';

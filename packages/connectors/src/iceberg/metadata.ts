@@ -1,4 +1,6 @@
-/** Tables as Iceberg's specification and its REST catalogs describe them in JSON: the parts that a writer needs. */
+/**
+ * The parts of Iceberg's JSON table metadata that a writer needs, as defined by the specification and REST catalogs.
+ */
 
 /** Ids of snapshots fill 64 bits. */
 export type Long = number | bigint;

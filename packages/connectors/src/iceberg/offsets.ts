@@ -1,9 +1,9 @@
 /**
- * How far a table has the records of each partition: in the summaries of its snapshots, so that it changes with the
- * rows, and goes back with them when the table is rolled back.
+ * Stores each partition's offset in the table's snapshot summaries, so that offsets are committed atomically with the
+ * rows and roll back with the table.
  *
- * Other writers make snapshots without offsets, so the newest one that has them counts. Once it has expired, a property
- * of the table tells what it said.
+ * Other writers create snapshots without offsets, so the latest snapshot that has them applies. After that snapshot
+ * expires, a table property provides its offsets.
  */
 import type { TableMetadata } from './metadata.js';
 import { currentSnapshot, snapshotOf } from './metadata.js';

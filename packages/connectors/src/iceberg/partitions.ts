@@ -1,4 +1,4 @@
-/** Partition specs: how the configuration writes them, and what their transforms make of a row's values. */
+/** Partition specs: their configuration syntax, and the transforms that compute partition values from a row. */
 import type { PartitionValue } from './manifests.js';
 import type { PartitionField, PartitionSpec, StructType } from './metadata.js';
 import { bigEndian } from './bounds.js';

@@ -1,4 +1,4 @@
-/** Which tables a record goes to, as Iceberg's own sink decides it. */
+/** Routes records to tables, following the rules of Iceberg's own sink. */
 import { linearRegExp } from '@barnabas/common/regex';
 import type { Matcher } from '@barnabas/common/regex';
 import type { ConnectorConfig, SinkRecord } from '@barnabas/connect';

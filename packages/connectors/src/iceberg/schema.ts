@@ -1,8 +1,8 @@
 /**
- * Columns for what records have: from their schemas, or from the values of records without one. Does no I/O.
+ * Derives table columns from record schemas, or from the values of schemaless records. Performs no I/O.
  *
- * New columns are optional, so that records without them fit too. A number without a schema is a double, since the next
- * one may have a fraction.
+ * New columns are optional, so that records without them remain valid. A schemaless number becomes a double, because a
+ * later value may have a fraction.
  */
 import type { Schema } from '@barnabas/connect';
 import { asDouble } from '@barnabas/protocol';

@@ -1,6 +1,6 @@
 /**
- * Writes the records of topics to Iceberg tables. All tables of a task are committed one after the other; each has its
- * own offsets, so those that were committed before a crash leave out what they have.
+ * Writes records to Iceberg tables. A task commits its tables sequentially. Each table stores its own offsets, so a
+ * table that was committed before a crash skips the records it already has.
  */
 import type {
   ConnectorConfig,

@@ -1,12 +1,12 @@
 /**
- * Writes rows to one table. They wait in memory, then in data files that no snapshot has; `commit` adds the files to the
- * table together with the offsets behind them.
+ * Writes rows to one table. Rows are buffered in memory and then in uncommitted data files. `commit` adds those files
+ * to the table together with the next offsets.
  *
- * Each record once:
- *   1. The table's offsets of a partition say which records it has: records below them are left out.
- *   2. A commit requires the snapshot that it was made for, so of two at the same time one is made again.
- *   3. It is refused where the table's offsets are not those that this writer knows: another task has the partition.
- *   4. A commit without an answer is looked for by its snapshot's id before it is sent again.
+ * Exactly-once delivery relies on four rules:
+ *   1. Records below the table's stored offset for their partition are skipped.
+ *   2. A commit requires the snapshot that it was based on, so one of two concurrent commits is retried.
+ *   3. A commit is rejected if the table's offsets are not the expected ones: another task owns the partition.
+ *   4. If a commit gets no response, its snapshot id is looked up before it is resent.
  */
 import type { SinkRecord } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';

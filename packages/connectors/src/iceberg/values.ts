@@ -1,4 +1,4 @@
-/** Values of records as the Parquet writer takes them for a column. Throws for what the column cannot hold. */
+/** Converts record values to the Parquet writer's input for a column. Throws if a value does not fit the column. */
 import { timeOfField } from '@barnabas/connect';
 import { ExactNumber, asDouble } from '@barnabas/protocol';
 import { toJson } from '../shared/json.js';

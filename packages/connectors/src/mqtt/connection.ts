@@ -1,6 +1,6 @@
 /**
- * One connection to an MQTT broker, version 3.1.1 or 5. Received messages are acknowledged when their owner says so, many
- * at a time, which client libraries do not do. It does not connect again: its owner does, with a session that persists.
+ * A connection to an MQTT 3.1.1 or 5 broker. Unlike client libraries, it lets its owner decide when to acknowledge
+ * received messages, and acknowledges them in bulk. It does not reconnect: its owner does, using a persistent session.
  */
 import net from 'node:net';
 import tls from 'node:tls';

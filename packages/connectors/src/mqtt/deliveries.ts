@@ -1,9 +1,9 @@
 /**
- * Knows which messages are on their way to the topic. After a lost connection the broker sends again, with its number and a
- * mark, what it has no acknowledgement for. Pure.
+ * Tracks the messages in flight to the topic. After a lost connection, the broker redelivers unacknowledged messages
+ * with their packet id and the duplicate flag. Pure.
  *
- * A message is left out only if its acknowledgement was surely not sent. Otherwise the broker may have given the number to
- * another message by now, which must not be lost: it is written again.
+ * A redelivery is skipped only if its acknowledgement was definitely not sent. Otherwise the broker may have reused the
+ * id for a different message, which must not be lost, so the message is written again.
  */
 export class Deliveries {
   readonly #open = new Set<number>();

@@ -1,4 +1,4 @@
-/** Publishes records to an MQTT broker, in their order. After a crash some may come twice. */
+/** Publishes records to an MQTT broker in order. A crash may cause duplicates. */
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { inUtf8 } from '../shared/charset.js';
 import { fill, writePayload } from '../shared/messages.js';

@@ -1,6 +1,6 @@
 /**
- * Subscribes to an MQTT broker. A message is acknowledged when its record is committed, and the broker keeps messages while
- * no worker runs: none is lost, and some may come twice after a crash. See deliveries.ts.
+ * Subscribes to an MQTT broker with at-least-once delivery. A message is acknowledged once its record is committed, and
+ * the broker retains messages while no worker is running. A crash may cause duplicates. See deliveries.ts.
  */
 import type { IPublishPacket } from 'mqtt-packet';
 import type {

@@ -1,4 +1,4 @@
-/** What a server says of itself and its tables: settings, character sets, tables, their columns and their keys. */
+/** Queries a server's metadata: settings, character sets, tables, columns and keys. */
 import { nameMatches } from '../file/find.js';
 import type { TableColumn } from '../tables/sink.js';
 import type { LogPosition } from './binlog/transactions.js';

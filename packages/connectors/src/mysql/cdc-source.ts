@@ -1,14 +1,15 @@
 /**
- * Follows tables by the binary log: first all rows, then every change in the order of commits, deletes included.
+ * Change data capture from the binary log: a snapshot of all rows, then every change in commit order, including
+ * deletes.
  *
- * The log is one source partition. A record's offset is where its transaction begins there, and the record's number in
- * the transaction: after a restart that is read again, and what the topic has already is left out.
+ * The log is one source partition. A record's offset consists of its transaction's start position and its index in the
+ * transaction. After a restart, the transaction is reread and records already in the topic are skipped.
  *
- * Each table is a partition too. Its offset is where the log was when its rows were read: only later changes follow. Tables
- * are read one after the other, the first ones like those that come to be later. When reading a table is broken off it begins
- * again, so some of its rows then come more than once, and each ends as it is.
+ * Each table is also a source partition. Its offset is the log position of its snapshot, and only later changes are
+ * emitted. Tables are snapshotted one at a time, whether they exist at startup or are created later. An interrupted
+ * snapshot restarts, so some rows may be duplicated, but the last record of each row reflects its current state.
  *
- * A table that cannot be read is set aside for a while, and the others go on. Its rows are read anew then.
+ * An unreadable table is suspended temporarily while the others continue, and is then snapshotted again.
  */
 import { randomInt } from 'node:crypto';
 import type {

@@ -1,4 +1,4 @@
-/** Connections to MySQL and MariaDB, and the configuration keys that say where they are. */
+/** Connections to MySQL and MariaDB, and their configuration keys. */
 import type { Socket } from 'node:net';
 import type { Connection as Driver, ConnectionOptions } from 'mysql2';
 import { readTextFile } from '@barnabas/connect';

@@ -1,6 +1,6 @@
 /**
- * MariaDB's system-versioned tables (WITH SYSTEM VERSIONING): rows of the past stay in the table, and a column tells until
- * when each was valid. A SELECT gives the rows of now alone, and the log changes of both. Pure.
+ * Handles MariaDB's system-versioned tables (WITH SYSTEM VERSIONING), which retain historical rows with a column for
+ * the end of their validity. SELECT returns only current rows, but the log contains changes to both kinds. Pure.
  */
 import type { LoggedRow } from './binlog/rows.js';
 import type { CatalogColumn } from './catalog.js';

@@ -1,4 +1,4 @@
-/** How far the source is: its offset in Connect. Pure. */
+/** The source's position, stored as its Connect source offset. Pure. */
 import type { SourcePosition } from '@barnabas/connect';
 import type { LogPosition, Transaction } from './binlog/transactions.js';
 

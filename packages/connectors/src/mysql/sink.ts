@@ -1,4 +1,4 @@
-/** The sink for MySQL and MariaDB: tables/sink.ts with these databases. */
+/** The MySQL and MariaDB sink, built on tables/sink.ts. */
 import type { Connector } from '@barnabas/connect';
 import type { Settings } from '../shared/settings.js';
 import { sameForAll } from '../shared/settings.js';

@@ -1,4 +1,4 @@
-/** Reads the rows of a table as they are at one place in the binary log, a part at a time. */
+/** Reads a table in chunks, as a snapshot consistent with one binary log position. */
 import type { ConnectionOptions } from 'mysql2';
 import { wait } from '../shared/wait.js';
 import type { TableEvents } from '../tables/events.js';

@@ -1,4 +1,4 @@
-/** SQL as MySQL and MariaDB have it. */
+/** The SQL dialect of MySQL and MariaDB. */
 import type { Schema } from '@barnabas/connect';
 import { isJsonText, toJson } from '../shared/json.js';
 import { quoteTable as quoteTableIn } from '../tables/sql.js';

@@ -1,4 +1,4 @@
-/** Finds out which statements of the binary log have changed a table without rows in the log. Pure. */
+/** Detects binary log statements that changed a table without logging row events. Pure. */
 import { tableOf } from './catalog.js';
 import type { Table } from './catalog.js';
 

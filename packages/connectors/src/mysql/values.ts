@@ -1,7 +1,7 @@
 /**
- * MySQL's values as Connect's, with the types that the PostgreSQL sources have: times and decimals stay text, since
- * JavaScript's would lose digits; times are in ISO 8601. A row that is read and one from the log give the same. The schema
- * names the column's own type, so that a sink can make the same column.
+ * Converts MySQL values to Connect values, using the same types as the PostgreSQL sources. Times (in ISO 8601) and
+ * decimals remain strings, because JavaScript's types would lose precision. Snapshot rows and log rows yield identical
+ * values. The schema records the original column type, so that a sink can recreate the column.
  */
 import { TextDecoder } from 'node:util';
 import type { Schema, SchemaField } from '@barnabas/connect';

@@ -1,4 +1,4 @@
-/** The configuration of the sinks that write files: into a folder, and into a bucket. */
+/** The configuration of the sinks that write files to a directory or a bucket. */
 import type { ConfigKey, Connector, ConnectorConfig } from '@barnabas/connect';
 import { retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';

@@ -1,8 +1,8 @@
 /**
- * Gathers the records of one partition and decides where a file ends. Does no I/O.
+ * Buffers one partition's records and chooses file boundaries (cuts). Performs no I/O.
  *
- * A cut is written as a whole; before that, its bounds are noted in the target. A task that takes over after a crash
- * makes the same cut again, so the files get the same names and contents, whatever had caused the cut.
+ * A cut is written as a whole, after its bounds have been recorded in the target. A task that takes over after a crash
+ * repeats the same cut, so the files get the same names and contents regardless of what triggered it.
  */
 import type { SinkRecord } from '@barnabas/connect';
 

@@ -1,4 +1,4 @@
-/** What a file holds: JSON lines or Parquet. The same records give the same bytes. */
+/** The output formats, JSON Lines and Parquet. The same records always produce the same bytes. */
 import type { Schema, SinkRecord } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
 import { isStruct } from '../shared/struct.js';

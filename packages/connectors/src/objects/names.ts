@@ -1,4 +1,4 @@
-/** Names of files: the folder from a record's time, the name from offsets. */
+/** Builds file paths: the directory from the record's timestamp, and the file name from offsets. */
 
 /**
  * Formats a time as Kafka's connectors do: `'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH`. Text in quotes stays;

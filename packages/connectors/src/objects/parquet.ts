@@ -1,6 +1,6 @@
 /**
- * Columns of a Parquet file, by the schemas of their values or by the values alone. Numbers keep all their digits: where
- * a column's type would round one, another type is chosen or, if a schema says the type, the value is refused.
+ * Derives Parquet columns from schemas, or from schemaless values. Numbers keep their full precision: if a column's
+ * type would round a value, another type is chosen, or the value is rejected if a schema fixes the type.
  */
 import type { Schema } from '@barnabas/connect';
 import { asDouble } from '@barnabas/protocol';

@@ -1,14 +1,14 @@
 /**
- * Writes the records of topics to files in a folder or a bucket, each record once.
+ * Writes records exactly once to files in a directory or a bucket.
  *
- * For each partition an object `_offsets/TOPIC+PARTITION.json` says what the files hold:
- *   1. `next` is the offset behind the last complete cut.
- *   2. Before a cut is written, `end` is set to where it ends; afterwards `next` moves there.
- *   3. A task that takes a partition over reads on from `next`. If `end` is set, it makes that cut again with the same
- *      bounds, so files that are there already are replaced by themselves.
- *   4. Where offsets begin again, or `topicId` is another, the topic was deleted and made anew. `generation` counts that, and
- *      stands in the names of files, which would replace those of the old topic otherwise.
- *   5. It also puts its own name there as `owner`. A task that was suspended meanwhile finds another's, and writes no more.
+ * An object `_offsets/TOPIC+PARTITION.json` tracks the progress of each partition:
+ *   1. `next` is the offset after the last complete cut (see cuts.ts).
+ *   2. Before a cut is written, `end` is set to its end offset. Afterwards, `next` advances to that offset.
+ *   3. A task that takes over a partition resumes from `next`. If `end` is set, it repeats that cut with the same
+ *      bounds, so existing files are overwritten with identical content.
+ *   4. If offsets restart or `topicId` changes, the topic was deleted and recreated. `generation` is incremented, and
+ *      is part of the file names so that the old topic's files are not overwritten.
+ *   5. The task also records itself as `owner`. A task that was suspended finds a different owner and stops writing.
  */
 import { randomUUID } from 'node:crypto';
 import { timeOfField } from '@barnabas/connect';

@@ -1,4 +1,4 @@
-/** Where files go: a folder or a bucket. An object is there as a whole or not at all. */
+/** The storage interface for a directory or a bucket. Objects are written atomically. */
 import { createHash } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';

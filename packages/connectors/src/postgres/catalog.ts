@@ -1,4 +1,4 @@
-/** What PostgreSQL's catalog says of tables: which there are, their columns and their keys. */
+/** Queries PostgreSQL's catalog for tables and their columns and keys. */
 import type { Client } from 'pg';
 import { nameMatches } from '../file/find.js';
 import type { Column, TableName } from '../tables/sql.js';

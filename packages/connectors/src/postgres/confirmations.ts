@@ -1,6 +1,6 @@
 /**
- * Knows up to where PostgreSQL may drop its log: up to the end of the last transaction of which all records are in the
- * topic, with none before it waiting. Pure.
+ * Tracks the position up to which PostgreSQL may discard its write-ahead log: the end of the last transaction whose
+ * records, and those of all earlier transactions, are in the topic. Pure.
  */
 import type { Lsn } from './pgoutput.js';
 

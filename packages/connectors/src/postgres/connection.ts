@@ -1,4 +1,4 @@
-/** Connections to PostgreSQL, and the configuration keys that say where it is. */
+/** Connections to PostgreSQL, and their configuration keys. */
 import { Client } from 'pg';
 import type { ClientConfig } from 'pg';
 import type { ConfigKey } from '@barnabas/connect';

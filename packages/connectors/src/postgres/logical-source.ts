@@ -1,13 +1,15 @@
 /**
- * Follows tables by logical replication: first all rows, then every change in the order of commits, deletes included.
+ * Change data capture by logical replication: a snapshot of all rows, then every change in commit order, including
+ * deletes.
  *
- * The source partition is the slot. A record's offset is its transaction's place in the write-ahead log and its number
- * in the transaction; what the topic has already is left out after a restart. PostgreSQL keeps its log until all
- * records of a transaction are in the topic.
+ * The source partition is the replication slot. A record's offset consists of its transaction's position in the
+ * write-ahead log and its index in the transaction. After a restart, records already in the topic are skipped.
+ * PostgreSQL retains its log until all records of a transaction are in the topic.
  *
- * A snapshot that is broken off begins again with the rows of that time, and the changes since the slot was made follow:
- * some rows then come more than once, and each ends as it is. Of a table that comes to be later, changes are published
- * from the moment it is found; then its rows are read, and the stream goes on without the changes that they have already.
+ * An interrupted snapshot restarts with the current rows, followed by all changes since the slot was created. Some rows
+ * may then be duplicated, but the last record of each row reflects its current state. A table created later is
+ * published as soon as it is discovered. It is then snapshotted, and streaming resumes without the changes that the
+ * snapshot already includes.
  */
 import type {
   ConfigKey,

@@ -1,9 +1,9 @@
 /**
- * Reads tables, or a query, again and again, and writes a record for each row that is new or changed. It sees neither
- * deletes nor states between two polls: the logical source does. Keys are those of Confluent's JDBC source.
+ * Polls tables or a query, and writes a record for each new or changed row. Unlike the logical source, it captures
+ * neither deletes nor intermediate states between polls. Configuration keys match Confluent's JDBC source.
  *
- * A source partition is a table; its offset is a PollOffset. A table that cannot be read is left alone for a while, and the
- * others go on.
+ * Each table is a source partition, whose offset is a PollOffset. An unreadable table is suspended temporarily while
+ * the others continue.
  */
 import type {
   ConfigKey,

@@ -1,9 +1,9 @@
 /**
- * The statements of the polling source. They find rows that are new or changed by columns that grow, and miss none:
+ * The polling source's SQL statements. They detect new and changed rows by increasing columns, without missing any:
  *
- * - A transaction may commit a lower number, or an earlier time, after a higher one has been read. So a poll first sets
- *   an upper bound, waits until all transactions that could still write below it have ended, and reads up to it.
- * - Rows with the same time are told apart by the number column, or else by their place in the table (`ctid`).
+ * - A transaction may commit a lower number or an earlier timestamp after a higher one has been read. A poll therefore
+ *   fixes an upper bound, waits for all transactions that could still write below it, and then reads up to that bound.
+ * - Rows with equal timestamps are distinguished by the incrementing column, or else by their location (`ctid`).
  */
 import { quoteName, quoteText } from './sql.js';
 

@@ -1,13 +1,13 @@
 /**
- * The publications of a logical source, and of which of their tables the rows that were there before are still to be read.
- * The latter stand in the comment of the first one, which changes in one transaction with the tables: after a crash the next
- * task knows what is missing.
+ * Manages a logical source's publications and tracks which tables still need a snapshot. That list is stored in the
+ * first publication's comment, which is updated in the same transaction as its tables, so it survives a crash.
  *
- * PostgreSQL refuses UPDATE and DELETE of a table without a replica identity once these are published. So such tables are in
- * a second publication, NAME_inserts, which has new rows alone. A table moves when it gets an identity or loses it.
+ * PostgreSQL rejects UPDATE and DELETE on a table without a replica identity if those operations are published. Such
+ * tables therefore go in a second publication, NAME_inserts, which publishes only inserts. A table moves between the
+ * two when it gains or loses its replica identity.
  *
- * The server looks publications up as they were at the change that it sends. A second one that was made after the slot is
- * streamed only once the slot is past all transactions from before it; its comment says so until then.
+ * The server resolves publications as of the change that it is sending. If the second publication was created after the
+ * slot, it is streamed only once the slot has passed all earlier transactions. Until then, its comment records this.
  */
 import type { Client } from 'pg';
 import type { Table } from './catalog.js';

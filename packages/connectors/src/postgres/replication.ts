@@ -1,4 +1,4 @@
-/** A replication connection to PostgreSQL: makes slots and streams their changes. */
+/** A PostgreSQL replication connection, which creates slots and streams their changes. */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import type { ClientConfig } from 'pg';

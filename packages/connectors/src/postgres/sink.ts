@@ -1,4 +1,4 @@
-/** The sink for PostgreSQL: tables/sink.ts with this database. */
+/** The PostgreSQL sink, built on tables/sink.ts. */
 import type { Client } from 'pg';
 import type { Connector } from '@barnabas/connect';
 import type { Settings } from '../shared/settings.js';

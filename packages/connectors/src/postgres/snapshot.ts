@@ -1,4 +1,4 @@
-/** Reads the rows of tables as they are at one moment, a part at a time. */
+/** Reads a consistent snapshot of tables in chunks. */
 import type { Client } from 'pg';
 import type { TableEvents } from '../tables/events.js';
 import type { Event, Origin } from '../tables/events.js';

@@ -1,4 +1,4 @@
-/** SQL as PostgreSQL has it. */
+/** The SQL dialect of PostgreSQL. */
 import type { Schema } from '@barnabas/connect';
 import { isJsonText, toJson } from '../shared/json.js';
 import { quoteTable as quoteTableIn } from '../tables/sql.js';

@@ -1,7 +1,7 @@
 /**
- * Large values that an update has left as they were, which PostgreSQL does not log. One is taken from the row before, where
- * that is logged (REPLICA IDENTITY FULL), or else from the table, if the row has not changed since. Otherwise it stays
- * unknown: the record lacks the column, and the row's next change has it.
+ * Recovers unchanged TOAST values, the large values that PostgreSQL does not log when an update leaves them untouched.
+ * A value is taken from the old row if that is logged (REPLICA IDENTITY FULL), or else from the table if the row has
+ * not changed since. Otherwise the record omits the column, and the row's next change includes it.
  */
 import type { Client } from 'pg';
 import type { EventTable } from '../tables/events.js';

@@ -1,4 +1,4 @@
-/** What a logical source cannot see of the tables that its configuration names, in words, with what to do. */
+/** Describes what a logical source cannot capture from its configured tables, and how to fix it. */
 import type { Client } from 'pg';
 import { isListed } from './catalog.js';
 import { quoteTable } from './sql.js';

@@ -1,6 +1,7 @@
 /**
- * PostgreSQL's text values as Connect's. Times and decimals stay text, since JavaScript's would lose digits: times in
- * ISO 8601 with microseconds. The schema names the column's own type, so that a sink can make the same column.
+ * Converts PostgreSQL text values to Connect values. Times (in ISO 8601, with microseconds) and decimals remain
+ * strings, because JavaScript's types would lose precision. The schema records the original column type, so that a sink
+ * can recreate the column.
  */
 import type { Schema, SchemaField } from '@barnabas/connect';
 import { nullable } from '../tables/events.js';

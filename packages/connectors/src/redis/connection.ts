@@ -1,4 +1,4 @@
-/** A connection to a server of Redis or Valkey, and the configuration keys that say where it is. */
+/** A connection to a Redis or Valkey server, and its configuration keys. */
 import net from 'node:net';
 import tls from 'node:tls';
 import type { ConfigKey } from '@barnabas/connect';

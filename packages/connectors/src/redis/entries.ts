@@ -1,4 +1,4 @@
-/** Entries of Redis streams: their ids, and the records that they become. Pure. */
+/** Redis stream entries: their ids, and their conversion to records. Pure. */
 import { isUtf8 } from 'node:buffer';
 import type { Schema, SourceRecord } from '@barnabas/connect';
 import type { Reply } from './resp.js';

@@ -1,11 +1,13 @@
 /**
- * A consumer group of Redis, read so that the topic has each entry once. The server gives an entry to one consumer, and
- * keeps it in the consumer's list until it is acknowledged, which comes after its record is committed.
+ * Reads from a Redis consumer group so that each entry reaches the topic exactly once. The server delivers an entry to
+ * one consumer and keeps it in that consumer's pending list until it is acknowledged, which happens after its record is
+ * committed.
  *
- * Each run of a task is a consumer of its own, and takes over the lists of those before it. Its source offset names it,
- * with the last id that it has written. Ids of one run grow, so of the run in the stored offset the entries up to that id
- * are in the topic, and are only acknowledged. In the lists of other runs nothing is: the run that stored the offset has
- * emptied them when it began, and what a fenced run read since then was never committed.
+ * Each run of a task is a separate consumer and claims the pending lists of earlier runs. The source offset holds the
+ * consumer's name and the last id that it wrote. Ids increase within a run, so for the run named in the stored offset,
+ * entries up to that id are already in the topic and are only acknowledged. No entry pending for another run is in the
+ * topic: the run that stored the offset emptied those lists at startup, and anything that a fenced run read afterwards
+ * was never committed.
  */
 import type { SourcePosition } from '@barnabas/connect';
 import type { RedisConnection } from './connection.js';

@@ -1,7 +1,7 @@
 /**
- * RESP2, the protocol of Redis and Valkey: commands to bytes, and bytes to replies. Pure.
+ * RESP2, the protocol of Redis and Valkey: encodes commands and decodes replies. Pure.
  *
- *   +TEXT\r\n   -ERROR\r\n   :NUMBER\r\n   $LENGTH\r\nBYTES\r\n   *COUNT\r\n and so many replies; a length of -1 is null
+ *   +TEXT\r\n   -ERROR\r\n   :NUMBER\r\n   $LENGTH\r\nBYTES\r\n   *COUNT\r\n and COUNT replies; a length of -1 is null
  */
 
 export type Argument = string | Buffer;

@@ -1,12 +1,12 @@
 /**
- * Writes records to Redis, each once: the next offset of each partition is a key there, changed in the same transaction
- * as the data. A task reads on from it, so that what a server lost when it broke down is written again. Only where it has
- * lost the offsets too, what was committed to the log counts.
+ * Writes records to Redis exactly once. Each partition's next offset is stored in a Redis key and updated in the same
+ * transaction as the data. A task resumes from that offset, so data that the server lost in a crash is rewritten. The
+ * offsets committed to the log apply only if the server has lost the stored offsets too.
  *
- * Beside it is the id of the topic: the offset of one that was deleted does not count for another of its name.
+ * The topic id is stored with the offset, so a deleted topic's offset does not apply to a new topic with the same name.
  *
- * Two tasks that hold the same partition for a moment cannot both write: the transaction fails if the offset has changed
- * since it was compared with the one that the task knows.
+ * If two tasks briefly hold the same partition, only one can write: the transaction fails if the offset has changed
+ * since the task verified it.
  */
 import type {
   Connector,

@@ -1,6 +1,6 @@
 /**
- * Reads streams of Redis. The id of an entry is its source offset, stored together with the record: a task goes on after
- * it, so that each entry comes once. For consumer groups see group.ts.
+ * Reads Redis streams. An entry's id is its source offset and is stored together with the record. A task resumes after
+ * that id, so each entry is delivered once. For consumer groups, see group.ts.
  */
 import { randomUUID } from 'node:crypto';
 import type {

@@ -1,4 +1,4 @@
-/** Text in the encoding that a content type names, as `text/plain; charset=iso-8859-1`. Pure. */
+/** Handles text in the charset of a content type, such as `text/plain; charset=iso-8859-1`. Pure. */
 import { TextDecoder } from 'node:util';
 
 const decoders = new Map<string, TextDecoder | undefined>();

@@ -1,4 +1,4 @@
-/** Connect's values as JSON text: dates in ISO 8601, bytes in base64, numbers with all their digits. */
+/** Serializes Connect values as JSON, with dates in ISO 8601, bytes in base64, and numbers at full precision. */
 import { stringifyJson } from '@barnabas/protocol';
 
 export const toJson = stringifyJson;

@@ -1,4 +1,6 @@
-/** What connectors of message brokers have in common: payloads as values, and topics made from parts of a message. */
+/**
+ * Helpers shared by the message broker connectors: payload conversion, and topic names derived from parts of a message.
+ */
 import type { ConfigKey, Schema } from '@barnabas/connect';
 import { parseJsonExactly } from '@barnabas/protocol';
 import { textOf, withoutMark } from './charset.js';

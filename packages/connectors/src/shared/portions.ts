@@ -1,4 +1,4 @@
-/** Cuts what a sink writes into portions that its server takes at once. Pure. */
+/** Splits a sink's writes into chunks that the server accepts in one request. Pure. */
 
 /** Portions of at most so many items and, unless one alone is larger, bytes; in order. */
 export function portions<T>(

@@ -1,4 +1,4 @@
-/** Tries a request again while its failure may pass. */
+/** Retries a request as long as its error is retriable. */
 import type { SinkTaskContext } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';
 import { wait } from './wait.js';

@@ -1,11 +1,12 @@
 /**
- * Sends records to a message broker, many at a time, and finds those that are at fault themselves.
+ * Sends records to a message broker, with many in flight, and isolates the records that cause failures.
  *
- * A call that is repeated goes on with the records that the broker does not have yet. Some brokers answer a message that
- * they do not take by ending the connection, with all that waits for its acknowledgement:
- *   1. What was without an answer is sent again, one by one.
- *   2. If the connection ends while a record is alone, the record is at fault: at once if the broker says so, otherwise at
- *      the MOST_BREAKS-th time. A broker that is down takes no connection, so that its restart is not counted.
+ * A retried call continues with the records that the broker has not acknowledged. Some brokers reject a message by
+ * closing the connection, which also fails every other unacknowledged message. In that case:
+ *   1. The unacknowledged records are resent one at a time.
+ *   2. If the connection closes with a single record in flight, that record is at fault: immediately if the broker
+ *      says so, otherwise after MOST_BREAKS disconnects. A broker that is down accepts no connections, so its restart
+ *      is not counted.
  */
 import type { SinkRecord, SinkTaskContext } from '@barnabas/connect';
 

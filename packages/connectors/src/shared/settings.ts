@@ -1,6 +1,6 @@
 /**
- * A connector's configuration, read with the types and defaults of its keys. The runtime has validated it before.
- * An empty default stands for a key that may be left out.
+ * Typed access to a connector's configuration, with defaults applied. The runtime has already validated it. An empty
+ * default marks a key as optional.
  */
 import type { ConfigKey, ConnectorConfig } from '@barnabas/connect';
 

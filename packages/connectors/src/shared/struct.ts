@@ -1,4 +1,4 @@
-/** A struct, or an object of JSON: not a list, a time, bytes, a map, or a number with many digits. */
+/** Whether a value is a struct or JSON object, as opposed to an array, date, bytes, map or high-precision number. */
 export function isStruct(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
   const others = [Date, Uint8Array, Map, Number];

@@ -1,4 +1,4 @@
-/** TLS of connectors that speak to a server by a socket, with Kafka's names for the files. They are in PEM format. */
+/** TLS settings for connectors that use sockets. The keys have Kafka's names, and the files are in PEM format. */
 import { readTextFile } from '@barnabas/connect';
 import type { ConfigKey } from '@barnabas/connect';
 import type { Settings } from './settings.js';

@@ -1,4 +1,4 @@
-/** Pauses that end when a task stops. */
+/** Delays that are canceled when a task stops. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { growingPauseMs } from '@barnabas/connect/backoff';
 

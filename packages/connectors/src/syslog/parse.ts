@@ -1,4 +1,4 @@
-/** Reads syslog messages of RFC 5424 and, as devices send them, of RFC 3164. Pure. */
+/** Parses RFC 5424 syslog messages, and RFC 3164 messages as devices send them in practice. Pure. */
 
 import { FileText } from '../file/file-text.js';
 

@@ -1,6 +1,6 @@
 /**
- * Receives syslog over TCP and UDP. Senders get no acknowledgement in either protocol: messages that have arrived and
- * are not yet in the topic are lost when the worker dies.
+ * Receives syslog over TCP and UDP. Neither transport acknowledges messages to the sender, so messages that were
+ * received but not yet written to the topic are lost if the worker crashes.
  */
 import dgram from 'node:dgram';
 import net from 'node:net';

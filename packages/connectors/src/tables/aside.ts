@@ -1,4 +1,6 @@
-/** Tables that cannot be read: each is left alone for longer and longer, the others go on, and the task's status tells of it. */
+/**
+ * Suspends unreadable tables with increasing backoff while the others continue, and reports them in the task's status.
+ */
 import type { SourceTaskContext } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';
 import type { Backoff } from '@barnabas/connect/backoff';

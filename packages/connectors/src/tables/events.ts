@@ -1,4 +1,4 @@
-/** Makes records from the rows of a table and their changes. Does no I/O. */
+/** Builds records from a table's rows and change events. Performs no I/O. */
 import type { Schema, SchemaField, SourceRecord } from '@barnabas/connect';
 import { identityOf } from './identity.js';
 

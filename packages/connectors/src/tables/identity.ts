@@ -1,4 +1,4 @@
-/** Tells rows apart by the values of their key. Pure. */
+/** Identifies rows by their key values. Pure. */
 import { toJson } from '../shared/json.js';
 
 function textOf(value: unknown): string | null {

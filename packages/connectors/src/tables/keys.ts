@@ -1,4 +1,4 @@
-/** Configuration keys that the connectors of all databases have. */
+/** Configuration keys shared by all database connectors. */
 import type { ConfigKey } from '@barnabas/connect';
 import { atLeast, notEmpty, oneOf } from '../shared/settings.js';
 

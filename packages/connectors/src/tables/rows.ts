@@ -1,4 +1,4 @@
-/** What the sink does with records: which row each one names, and in which order rows are written. Pure. */
+/** Maps a sink's records to rows and determines the order in which the rows are written. Pure. */
 import type { Schema, SinkRecord } from '@barnabas/connect';
 import { isStruct } from '../shared/struct.js';
 import { identityOf } from './identity.js';

@@ -1,13 +1,14 @@
 /**
- * Writes records to tables, each once: the table `barnabas_connect_offsets` has the next offset of each partition, and
- * changes in the same transaction as the rows. A task reads on from there, so nothing depends on what was committed to
- * the log. Keys are those of Confluent's JDBC sink.
+ * Writes records to database tables exactly once. The table `barnabas_connect_offsets` holds each partition's next
+ * offset and is updated in the same transaction as the rows. A task resumes from there, independently of the offsets
+ * committed to the log. Configuration keys match Confluent's JDBC sink.
  *
- * The row of partition -1 - N has a number that stands for the topic whose partition N it is: the offset of a topic that was
- * deleted does not count for another of its name.
+ * The row for partition -1 - N holds a number that identifies the topic of partition N, so a deleted topic's offset
+ * does not apply to a new topic with the same name.
  *
- * Two tasks that hold the same partition for a moment cannot both write: each transaction first moves the offset from
- * the one that the task knows. Tables are made and widened before it, since MySQL ends a transaction there.
+ * If two tasks briefly hold the same partition, only one can write: each transaction starts by advancing the offset
+ * from the value that the task expects. Tables are created and altered before the transaction, because DDL ends a
+ * transaction in MySQL.
  */
 import type {
   ConfigKey,

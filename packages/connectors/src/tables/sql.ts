@@ -1,6 +1,6 @@
 /**
- * The SQL that databases have in common; a Dialect says where they differ. Names are quoted and values are parameters,
- * so neither can become part of a statement.
+ * The SQL shared by all databases, with a Dialect for the differences. Identifiers are quoted and values are passed as
+ * parameters, which prevents SQL injection.
  */
 import type { Schema } from '@barnabas/connect';
 

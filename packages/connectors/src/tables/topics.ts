@@ -1,4 +1,4 @@
-/** Names topics after tables. Pure. */
+/** Derives topic names from table names. Pure. */
 import { createHash } from 'node:crypto';
 
 const MOST_LENGTH = 249;

@@ -1,4 +1,4 @@
-/** Numbers that count from 1970, for columns that hold times. */
+/** Converts Unix timestamps for date and time columns. */
 import { timeOfField } from '@barnabas/connect';
 
 /** Databases take 8, 12 and 14 digits for a date: 20260131120000. Those of seconds, and of smaller units, are others. */

@@ -1,4 +1,7 @@
-/** Reads the parts of a binary log event in turn. What is cut off or does not fit is a BinlogError, never a wrong value. */
+/**
+ * Reads the fields of a binary log event sequentially. Truncated or invalid data throws a BinlogError and never yields
+ * a wrong value.
+ */
 
 /** Bytes that are no event, or one that this reader does not know. */
 export class BinlogError extends Error {

@@ -1,4 +1,4 @@
-/** What servers compress in the binary log: whole transactions (MySQL), events and columns (MariaDB). */
+/** Decompresses binary log data: whole transactions (MySQL), and events and columns (MariaDB). */
 import zlib from 'node:zlib';
 import { decompress } from '@barnabas/protocol';
 import { BinlogError, Bytes } from './bytes.js';

@@ -1,6 +1,6 @@
 /**
- * The events of a binary log, MySQL's and MariaDB's, as far as they say what has changed. Rows are decoded only once
- * it is known that the connector follows their table.
+ * Parses the MySQL and MariaDB binary log events that describe changes. Rows are decoded only for tables that the
+ * connector captures.
  */
 import { BinlogError, Bytes } from './bytes.js';
 import { eventContent, payloadEvents } from './compressed.js';

@@ -1,6 +1,6 @@
 /**
- * Sets of global transaction ids, in the servers' own texts. MySQL: `UUID:1-5:7,...`, all ids that were executed.
- * MariaDB: `DOMAIN-SERVER-SEQUENCE,...`, the last id of each domain.
+ * Global transaction id (GTID) sets in each server's text format. MySQL uses `UUID:1-5:7,...`, which lists all executed
+ * ids. MariaDB uses `DOMAIN-SERVER-SEQUENCE,...`, which gives the last id of each domain.
  */
 
 export interface Gtids {

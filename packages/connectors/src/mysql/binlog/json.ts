@@ -1,7 +1,8 @@
 /**
- * MySQL's binary form of JSON as text, with all digits and in the form that a SELECT gives. MariaDB keeps JSON as text.
+ * Converts MySQL's binary JSON to the text that SELECT returns, with full numeric precision. MariaDB stores JSON as
+ * text.
  *
- * With binlog_row_value_options=PARTIAL_JSON the log has what an update did to a value: which members it has replaced,
+ * With binlog_row_value_options=PARTIAL_JSON, the log contains only an update's changes: the members that it replaced,
  * inserted or removed.
  */
 import { BinlogError, Bytes } from './bytes.js';

@@ -1,8 +1,8 @@
 /**
- * Holds the rows of a transaction until it is known which of them it has kept. Pure.
+ * Buffers a transaction's rows until it is known which of them were committed. Pure.
  *
- * The log also has rows that were undone: behind them comes ROLLBACK, or ROLLBACK TO a savepoint, when the server could not
- * drop them any more. Those of a prepared XA transaction count once it is committed, and are read again then.
+ * The log can contain rolled-back rows that the server could no longer discard, followed by ROLLBACK or ROLLBACK TO a
+ * savepoint. The rows of a prepared XA transaction take effect when it commits, and are reread at that point.
  */
 import type { BinlogEvent } from './events.js';
 import { boundaryOf } from './transactions.js';

@@ -1,6 +1,6 @@
 /**
- * Rows as the binary log has them. A value comes as the text of a SELECT in UTC, as a number where it is one, or as the
- * bytes of a text or blob, which their reader decodes. NULL is null; undefined is a column that was not logged.
+ * Decodes binary log rows. A value is the text that SELECT returns in UTC, a number for numeric types, or the raw bytes
+ * of a text or blob, which the caller decodes. NULL is null, and a column that was not logged is undefined.
  */
 import { numberOfFloat } from '@barnabas/protocol';
 import { BinlogError, Bytes, exact } from './bytes.js';

@@ -1,4 +1,4 @@
-/** Asks a server for its binary log, as a replica does, and hands on the events. */
+/** Streams a server's binary log events by connecting as a replica. */
 import { EventEmitter } from 'node:events';
 import type { ConnectionOptions } from 'mysql2';
 import { Bell } from '../../shared/wait.js';

@@ -1,6 +1,6 @@
 /**
- * The event that describes a table before its rows follow: types, and with `binlog_row_metadata=FULL` names, signs,
- * character sets, values of ENUM and SET, and the primary key.
+ * Parses the table map event that precedes a table's rows. It gives the column types and, with
+ * `binlog_row_metadata=FULL`, the names, signedness, character sets, ENUM and SET values, and primary key.
  */
 import { BinlogError, Bytes } from './bytes.js';
 

@@ -1,4 +1,4 @@
-/** Decimals and times of the binary log as the text that a SELECT gives. */
+/** Converts binary log decimals and temporal values to the text that SELECT returns. */
 import type { Bytes } from './bytes.js';
 import { TYPE } from './table-map.js';
 

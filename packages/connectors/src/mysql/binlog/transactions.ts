@@ -1,7 +1,7 @@
 /**
- * Knows where in the binary log a change is: its transaction, and its number there. Does no I/O.
+ * Tracks a change's position in the binary log: its transaction and its index within it. Performs no I/O.
  *
- * A reader that comes back begins with the whole transaction, since a change can only be read after its table.
+ * A reader resumes at the start of the transaction, because a change can be decoded only after its table map event.
  */
 import type { LoggedEvent } from './events.js';
 import { parseGtids } from './gtids.js';
