@@ -30,7 +30,7 @@ export function kafkaApi<Key extends keyof Requests, Req, Res>(
     try {
       return readResponse(key, version, reader);
     } catch (error) {
-      // The codec blames the request for a value that may not be, as a broker would. Here the fault is the answer's.
+      // The codec reports an invalid value as a bad request, as a broker would. Here the response is at fault.
       if (!(error instanceof BarnabasError) || error.errorName !== 'INVALID_REQUEST') throw error;
       throw new BarnabasError('CORRUPT_MESSAGE', `Kafka’s answer to ${name} cannot be read: ${error.message}`);
     }
@@ -45,7 +45,7 @@ export function kafkaApi<Key extends keyof Requests, Req, Res>(
   };
 }
 
-/** A request that is made and answered in Kafka's own fields. */
+/** A request whose input and output are Kafka's own fields, unmapped. */
 export function plainApi<Key extends keyof Requests>(
   key: Key,
   version: number,

@@ -28,9 +28,9 @@ export class KafkaCluster {
   readonly #options: KafkaClusterOptions;
   readonly #connections = new Map<string, KafkaConnection>();
   readonly #addresses = new Map<number, Address>();
-  /** Of each partition, as metadata had it last. */
+  /** The leader of each partition, from the latest metadata. */
   readonly #leaders = new Map<string, number>();
-  /** Asked last: an address that is silent would cost each question its time. */
+  /** Unresponsive addresses. They are tried last, because each would cost every request a timeout. */
   readonly #silent = new Set<string>();
   #isClosed = false;
 
@@ -38,11 +38,11 @@ export class KafkaCluster {
     this.#options = options;
   }
 
-  /** Of some topics, or of all; from whichever broker answers. */
+  /** Fetches the metadata of these topics, or of all topics, from any broker that responds. */
   async metadata(topics: readonly string[] | undefined): Promise<MetadataResponse> {
     const asked = topics?.map((name) => ({ name })) ?? null;
     const metadata = await this.any(METADATA, { topics: asked, allowAutoTopicCreation: false });
-    // Brokers that are gone are not asked for groups any more.
+    // Forget removed brokers, so that they are no longer queried for groups.
     this.#addresses.clear();
     for (const { nodeId, host, port } of metadata.brokers) this.#addresses.set(nodeId, { host, port });
     for (const { name, partitions } of metadata.topics) {
@@ -80,13 +80,13 @@ export class KafkaCluster {
     return this.#connection(address, purpose).call(api, request);
   }
 
-  /** Asks every broker that the cluster has now. */
+  /** Sends the request to every current broker. */
   async all<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res[]> {
     const { brokers } = await this.metadata([]);
     return Promise.all(brokers.map(({ nodeId }) => this.at(nodeId, api, request)));
   }
 
-  /** Asks the coordinator of a group. */
+  /** Sends the request to a group's coordinator. */
   async coordinator<Req, Res>(groupId: string, api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
     const { errorCode, nodeId } = await this.any(FIND_COORDINATOR, { key: groupId });
     if (errorCode !== 0) throw kafkaError(errorCode, `the coordinator of group ${groupId}`);
@@ -111,7 +111,7 @@ export class KafkaCluster {
     this.#leaders.delete(`${partition}/${topic}`);
   }
 
-  /** Asks the leaders, each once; answers in the order of the questions, and errors in their places. */
+  /** Sends one request to each leader. Returns the results in input order, with an error for each failed entry. */
   async leaders<Req extends KafkaPlace, Res extends KafkaPlaceAnswer>(
     api: KafkaApi<readonly Req[], readonly Res[]>,
     questions: readonly Req[],

@@ -11,11 +11,11 @@ import { ScramClient, isScramMechanism } from '@barnabas/rpc';
 import type { KafkaApi } from './api.js';
 import { API_VERSIONS, METADATA, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './requests.js';
 
-/** How brokers are reached, from the configuration of the link. */
+/** The security settings for connecting to brokers, from the link's configuration. */
 export interface KafkaSecurity {
   /** PEM texts; undefined: plaintext. */
   readonly tls?: { readonly ca?: string; readonly keystore?: string; readonly checksHostName: boolean } | undefined;
-  /** Undefined: no login. `secret`: a password, or the token of OAUTHBEARER. */
+  /** Undefined if SASL is not used. `secret` is a password, or the token for OAUTHBEARER. */
   readonly login?: { readonly mechanism: string; readonly username: string; readonly secret: string } | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface KafkaConnectionOptions {
   readonly clientId: string;
   readonly security: KafkaSecurity;
   readonly timers: Timers;
-  /** For one answer. */
+  /** The timeout for one response. */
   readonly timeoutMs: number;
 }
 
@@ -36,7 +36,7 @@ interface Waiting {
   readonly timer: Timer;
 }
 
-/** Kafka's socket.request.max.bytes: whatever sends more is no Kafka broker. */
+/** Kafka's socket.request.max.bytes. A peer that sends more is not a Kafka broker. */
 const MAX_ANSWER_BYTES = 100 * 1024 * 1024;
 
 export class KafkaConnection {
@@ -47,7 +47,7 @@ export class KafkaConnection {
   #chunks: Buffer[] = [];
   #received = 0;
   #nextId = 0;
-  /** The latest that the broker speaks, by API; empty until it has told. */
+  /** The broker's highest supported version of each API; empty until it has reported them. */
   #versions: ReadonlyMap<number, number> = new Map();
   #error: BarnabasError | undefined;
 
@@ -67,7 +67,7 @@ export class KafkaConnection {
     return this.#error !== undefined;
   }
 
-  /** UNSUPPORTED_VERSION where the broker does not know the request. */
+  /** Rejects with UNSUPPORTED_VERSION if the broker does not support the request. */
   async call<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
     await this.#ready;
     if ((this.#versions.get(api.key) ?? -1) < api.version) {
@@ -190,7 +190,7 @@ export class KafkaConnection {
   }
 }
 
-/** Kafka’s numbers are those of this project. */
+/** Barnabas uses the same error codes as Kafka. */
 export function kafkaError(code: number, text: string): BarnabasError {
   const name = errorNameOf(code);
   return new BarnabasError(

@@ -21,23 +21,23 @@ interface Reading {
   readonly partition: number;
   readonly maxBytes: number;
   offset: number;
-  /** It is known that the log is the one that was read. */
+  /** The log has been verified not to have diverged from what was read. */
   isCompared: boolean;
-  /** What was told of the partition last. */
+  /** The partition state that was last reported. */
   told: string;
 }
 
-/** A leader holds a request for so long when there is nothing new. */
+/** How long a leader holds a request when there are no new records. */
 const MAX_WAIT_MS = 500;
 const MAX_REQUEST_BYTES = 8 * 1024 * 1024;
 const DEFAULT_PARTITION_BYTES = 1024 * 1024;
-/** Of a batch: its offset and the length of what follows. */
+/** A batch starts with its base offset, followed by the length of the remainder. */
 const LENGTH_AT = 8;
 const PREFIX_BYTES = 12;
 
 export class KafkaFetchStream {
   readonly #readings = new Map<number, Reading>();
-  /** Leaders that are being asked. */
+  /** The leaders that have a request in flight. */
   readonly #asked = new Set<number>();
   #credit = 0;
   #isBlocked = false;
@@ -90,12 +90,12 @@ export class KafkaFetchStream {
     this.#pump();
   }
 
-  /** Whether the log is still the one that was read (KIP-320). */
+  /** Checks that the log has not diverged from what was read (KIP-320). */
   async #compare(reading: Reading, leaderEpoch: number): Promise<void> {
     const [found] = await this.cluster.leaders(EPOCH_ENDS, [{ ...reading, leaderEpoch }]);
     if (found === undefined) return;
     if (found instanceof BarnabasError) throw found;
-    // The log has forgotten its epochs: nothing can be compared.
+    // The log no longer has its epoch history, so no comparison is possible.
     if (found.endOffset < 0 || found.endOffset >= reading.offset) return;
     if (!this.#readings.delete(reading.id)) return;
     const error = new BarnabasError('OFFSET_OUT_OF_RANGE', `the log was cut at offset ${found.endOffset}`);
@@ -108,7 +108,7 @@ export class KafkaFetchStream {
     this.#write(id, { ended: true, error: error && errorToProto(error) });
   }
 
-  /** Asks each leader that is not being asked, while there is credit. */
+  /** While there is credit, sends a request to each leader that has none in flight. */
   #pump(): void {
     if (this.#isOver || this.#isBlocked || this.#credit <= 0) return;
     this.#guard(this.#askLeaders());
@@ -152,14 +152,14 @@ export class KafkaFetchStream {
       this.#credit += maxBytes - used;
       this.#asked.delete(leader);
     }
-    // Who had the first turn has the last one now: a large batch of one partition holds up no other.
+    // Rotate the first partition to the end, so that one partition's large batch cannot starve the others.
     for (const reading of readings.slice(0, 1)) {
       if (this.#readings.delete(reading.id)) this.#readings.set(reading.id, reading);
     }
     this.#pump();
   }
 
-  /** Returns how many bytes of credit it took. */
+  /** Returns the bytes of credit consumed. */
   #deliver(reading: Reading, fetched: KafkaFetched): number {
     if (!this.#readings.has(reading.id)) return 0;
     const { errorCode, highWatermark, lastStableOffset, logStartOffset } = fetched;
@@ -201,7 +201,10 @@ export class KafkaFetchStream {
   }
 }
 
-/** Without the batch that is cut short at the end, a copy: the receiver changes it. Batches of Kafka’s first formats are refused. */
+/**
+ * Drops a trailing partial batch, and returns a copy because the receiver modifies it. Rejects Kafka's legacy message
+ * formats.
+ */
 function wholeBatches(records: Buffer): Buffer {
   let end = 0;
   while (end + PREFIX_BYTES <= records.length) {

@@ -19,7 +19,7 @@ export interface KafkaLink {
 }
 
 export interface KafkaLinkOptions {
-  /** host:port with commas between. */
+  /** A comma-separated list of host:port. */
   readonly servers: string;
   readonly clientId: string;
   readonly security: SecuritySettings;
@@ -45,7 +45,7 @@ export function kafkaLink({ servers, clientId, security, timers, onFault }: Kafk
   };
 }
 
-/** From the keys of Kafka's clients. */
+/** Builds the security settings from Kafka's client configuration keys. */
 export function kafkaSecurity(settings: SecuritySettings): KafkaSecurity {
   const protocol = settings['security.protocol'] ?? 'PLAINTEXT';
   const { 'ssl.truststore.location': truststore, 'ssl.keystore.location': keystore } = settings;

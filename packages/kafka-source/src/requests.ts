@@ -35,7 +35,7 @@ export const EARLIEST = -2;
 export const LATEST = -1;
 
 export interface KafkaOffsetQuestion extends KafkaPlace {
-  /** EARLIEST, LATEST, or the time whose first record is looked for. */
+  /** EARLIEST, LATEST, or the timestamp to search for. */
   readonly timestamp: number;
 }
 
@@ -66,7 +66,7 @@ export interface KafkaEpochQuestion extends KafkaPlace {
   readonly leaderEpoch: number;
 }
 
-/** Where batches of a leader epoch and earlier ones end (KIP-320); -1 where the log does not know. */
+/** The end offset of a leader epoch and all earlier ones (KIP-320); -1 if the log does not know it. */
 export const EPOCH_ENDS: KafkaApi<
   readonly KafkaEpochQuestion[],
   readonly (KafkaPlaceAnswer & { readonly leaderEpoch: number; readonly endOffset: number })[]
@@ -90,11 +90,11 @@ export interface KafkaFetched extends KafkaPlaceAnswer {
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
-  /** A view. The last batch may be cut short. */
+  /** A view, not a copy. The last batch may be truncated. */
   readonly records: Buffer | null;
 }
 
-/** As a consumer that reads uncommitted records, without a session. */
+/** Fetches as a read_uncommitted consumer, without a fetch session. */
 export const FETCH: KafkaApi<KafkaFetch, { readonly errorCode: number; readonly partitions: readonly KafkaFetched[] }> =
   kafkaApi(
     KEYS.fetch,

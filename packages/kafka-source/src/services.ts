@@ -22,10 +22,10 @@ import {
   OFFSET_FETCH,
 } from './requests.js';
 
-/** Under which the services are registered: every broker of the cluster has it. */
+/** The address under which the services are registered, and which is reported for every broker of the cluster. */
 export const KAFKA_ADDRESS = { host: 'kafka.link', port: 9092 };
 
-/** What a mirror cannot take over: it says where Kafka keeps files, or needs a remote store of its own. */
+/** Keys that a mirror cannot copy, because they control where Kafka stores files or require tiered storage. */
 const NOT_COPIED = /^(remote\.|local\.retention\.)/;
 const SECURITY_DISABLED = 54;
 const UNKNOWN_TOPIC = 3;
@@ -58,7 +58,7 @@ export function kafkaServices(cluster: KafkaCluster, onFault: (fault: Error) => 
 }
 
 function metadataService(cluster: KafkaCluster): ServiceRegistration {
-  // Later answers are newer: Kafka numbers them not.
+  // Kafka does not version its responses, so number them: later ones are newer.
   let answers = 0;
   const head = ({ clusterId, controllerId, brokers }: MetadataResponse) => {
     const known = brokers.map(({ nodeId }) => v1.Broker.create({ id: nodeId, ...KAFKA_ADDRESS }));
@@ -144,7 +144,7 @@ function groupService(cluster: KafkaCluster): ServiceRegistration {
       };
     },
     fetchOffsets: async ({ groupId }) => {
-      // Without topics: all that the group has committed.
+      // Without topics, this returns all of the group's committed offsets.
       const answer = await cluster.coordinator(groupId, OFFSET_FETCH, { groupId, topics: null });
       if (answer.errorCode !== 0) throw kafkaError(answer.errorCode, `committed offsets of group ${groupId}`);
       const committed = answer.topics

@@ -6,18 +6,18 @@ import { kafkaApi, plainApi } from './api.js';
 import type { KafkaApi } from './api.js';
 import type { KafkaPlaceAnswer } from './requests.js';
 
-/** The first version that tells of which type a group is. */
+/** The first version that reports a group's type. */
 export const GROUP_TYPES = plainApi(KEYS.listGroups, 5);
 
 export interface KafkaShareStart extends KafkaPlaceAnswer {
   readonly topicId: string;
-  /** All records before it are done with; -1: the group has not begun. */
+  /** All records before this offset are complete. -1 if the group has not started. */
   readonly startOffset: number;
-  /** Of the partition, as the group knows it. */
+  /** The partition's leader epoch, as known to the group. */
   readonly leaderEpoch: number;
 }
 
-/** Of all partitions of one group. */
+/** The start offsets of all partitions of one group. */
 export const SHARE_STARTS: KafkaApi<
   string,
   { readonly errorCode: number; readonly starts: readonly KafkaShareStart[] }
@@ -42,7 +42,7 @@ export interface KafkaSharePlace {
 
 const SHARE_KEY = 2;
 
-/** Who keeps the state of a partition of a group. */
+/** Finds the coordinator that stores a group's state for a partition. */
 export const SHARE_COORDINATOR: KafkaApi<KafkaSharePlace, { readonly errorCode: number; readonly nodeId: number }> =
   kafkaApi(
     KEYS.findCoordinator,
@@ -56,7 +56,10 @@ export const SHARE_COORDINATOR: KafkaApi<KafkaSharePlace, { readonly errorCode: 
 
 const NO_STATE = { errorCode: ERRORS.GROUP_ID_NOT_FOUND.code, startOffset: -1, stateBatches: [] };
 
-/** `leaderEpoch`: the one that the group knows. A later one would fence the partition's leader, an earlier is refused. */
+/**
+ * `leaderEpoch` must be the one that the group knows. A later one would fence the partition's leader, and an earlier
+ * one is rejected.
+ */
 export const SHARE_STATE: KafkaApi<
   KafkaSharePlace & { readonly leaderEpoch: number },
   { readonly errorCode: number; readonly startOffset: number; readonly stateBatches: readonly ShareBatch[] }

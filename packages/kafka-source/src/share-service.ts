@@ -69,7 +69,7 @@ async function partitionOf(cluster: KafkaCluster, groupId: string, start: KafkaS
   });
 }
 
-/** Bits and deliveries by page, from Kafka's ranges of records. */
+/** Converts Kafka's record ranges to pages of completion bits and delivery counts. */
 export function pagesOf(batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
   for (const { firstOffset, lastOffset } of batches) {
     if (firstOffset < 0 || lastOffset - firstOffset > MAX_BATCH_RECORDS) {
@@ -79,5 +79,5 @@ export function pagesOf(batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
   return withBatches([], batches);
 }
 
-/** Kafka has at most 10,000 records of a partition on their way (group.share.partition.max.record.locks). */
+/** Kafka has at most 10,000 records in flight per partition (group.share.partition.max.record.locks). */
 const MAX_BATCH_RECORDS = 10_000_000;

@@ -10,7 +10,7 @@ import type { AdministrationPorts } from './apis.js';
 import type { KEYS } from './messages/table.js';
 import type { Requests } from './messages/types.js';
 
-/** Kafka's numbers are the places in these lists. What Barnabas does not have is refused when it is set. */
+/** Kafka's codes are indexes into these lists. Values that Barnabas does not support are rejected on creation. */
 const [UNKNOWN, ANY] = ['UNKNOWN', 'ANY'];
 const RESOURCES = [UNKNOWN, ANY, 'TOPIC', 'GROUP', 'CLUSTER', 'TRANSACTIONAL_ID', 'DELEGATION_TOKEN', 'USER'];
 const PATTERNS = [UNKNOWN, ANY, 'MATCH', 'LITERAL', 'PREFIXED'];
@@ -20,7 +20,7 @@ const OPERATIONS = [
 ];
 const PERMISSIONS = [UNKNOWN, ANY, 'DENY', 'ALLOW'];
 
-/** A rule or a filter. */
+/** An ACL or an ACL filter. */
 interface Pattern {
   readonly resourceType: string;
   readonly resourceName: string | null;
@@ -45,7 +45,7 @@ function patternOf(filter: Filter): Pattern {
   };
 }
 
-/** In a filter null and ANY stand for all. */
+/** In a filter, null and ANY match everything. */
 function matches(filter: Pattern, rule: v1.AccessRule): boolean {
   const parts = Object.entries(filter).filter(([, value]) => value !== null && value !== ANY);
   return ruleMatches(Object.fromEntries(parts) as AccessRuleFilter, rule);
@@ -75,7 +75,7 @@ export const describeAcls: Answer<typeof KEYS.describeAcls> = async (ports, requ
   return { ...DONE, resources: rules.map((rule) => ({ ...rule, acls: [rule] })) };
 };
 
-/** Sets or deletes one rule. */
+/** Creates or deletes one ACL. */
 async function change(
   { channel }: AdministrationPorts,
   rule: Omit<v1.AccessRule, 'allow'>,
@@ -83,7 +83,7 @@ async function change(
 ): Promise<v1.Error | undefined> {
   const resource = { type: v1.ConfigResourceType.ACL, name: '' };
   const type = value === undefined ? v1.AlterConfigOpType.DELETE : v1.AlterConfigOpType.SET;
-  // The controller refuses names of operations and resource types that do not exist.
+  // The controller rejects unknown operations and resource types.
   const key = ruleKey(rule as Parameters<typeof ruleKey>[0]);
   const resources = [{ resource, ops: [{ key, type, value: value ?? '' }] }];
   try {

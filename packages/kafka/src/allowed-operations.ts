@@ -6,7 +6,7 @@ import type { AdministrationPorts } from './apis.js';
 type Operation = Access['operation'];
 type Ports = Pick<AdministrationPorts, 'permits'>;
 
-/** The numbers of Kafka's operations. */
+/** Kafka's operation codes. */
 const BITS: Readonly<Record<Operation, number>> = {
   READ: 3,
   WRITE: 4,
@@ -18,7 +18,7 @@ const BITS: Readonly<Record<Operation, number>> = {
   DESCRIBE_CONFIGS: 10,
   ALTER_CONFIGS: 11,
 };
-/** Anyone may write so. */
+/** Idempotent writes are always allowed. */
 const IDEMPOTENT_WRITE = 1 << 12;
 
 const CONFIGS = ['DESCRIBE_CONFIGS', 'ALTER_CONFIGS'] as const;

@@ -11,16 +11,16 @@ import type { Requests, Responses } from './messages/types.js';
 
 export type RequestKey = keyof Requests & keyof Responses;
 
-/** Fields that the version of the request has not are left out of the answer. */
+/** A request handler. Fields that the request's version lacks are omitted from the response. */
 export type Answer<Key extends RequestKey, Ports = AdministrationPorts> = (
   ports: Ports,
   request: Requests[Key],
 ) => Promise<Given<Responses[Key]>>;
 
-/** Reads a request, and writes its answer. */
+/** Decodes a request and encodes its response. */
 export type Answering<Ports> = (ports: Ports, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;
 
-/** With the request's key, by which it is found. */
+/** Pairs a handler with the API key by which it is looked up. */
 export function answered<Key extends RequestKey, Ports extends { readonly version: number }>(
   key: Key,
   answer: Answer<Key, Ports>,
@@ -37,20 +37,20 @@ interface ToldError {
   readonly errorMessage: string | null;
 }
 
-/** Of what has not failed. */
+/** The error fields of a successful result. */
 export const DONE: ToldError = { errorCode: 0, errorMessage: null };
 
-/** As most answers have it. */
+/** The error fields in the form that most responses use. */
 export const told = (error: { readonly code: number; readonly message: string } | undefined): ToldError =>
   error === undefined ? DONE : { errorCode: error.code, errorMessage: error.message };
 
-/** Results come in the order in which was asked, while answers have them by topic. */
+/** Iterates over results, which are in request order, to fill a response that groups them by topic. */
 export function inOrder<T>(results: readonly T[]): () => T | undefined {
   let at = 0;
   return () => results[at++];
 }
 
-/** The numbers of partitions, by topic. */
+/** Groups partition numbers by topic. */
 export function partitionsByTopic(
   all: readonly { readonly topic: string; readonly partition: number }[],
 ): { readonly topic: string; readonly partitions: readonly number[] }[] {

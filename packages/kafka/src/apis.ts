@@ -15,15 +15,15 @@ import { factsOf, writeResponse } from './messages/codec.js';
 import { KEYS } from './messages/table.js';
 import type { SeenCluster } from './seen-cluster.js';
 
-/** Every version that Kafka serves. */
+/** Every version that Kafka supports. */
 function inEveryVersion<Key extends number>(key: Key) {
   const { versions, flexible } = factsOf(key) ?? { versions: [0, -1] as const, flexible: undefined };
   return { key, oldest: versions[0], version: versions[1], flexible };
 }
 
 export const API = {
-  /** The newest begins transactions by itself (transaction.version 2). */
-  /** librdkafka takes a broker without version 0 for one that knows no compression. */
+  /** The newest version begins transactions implicitly (transaction.version 2). */
+  /** librdkafka assumes that a broker without version 0 does not support compression. */
   produce: { ...inEveryVersion(KEYS.produce), oldest: 0 },
   fetch: inEveryVersion(KEYS.fetch),
   listOffsets: inEveryVersion(KEYS.listOffsets),
@@ -38,7 +38,7 @@ export const API = {
   describeGroups: inEveryVersion(KEYS.describeGroups),
   listGroups: inEveryVersion(KEYS.listGroups),
   saslHandshake: inEveryVersion(KEYS.saslHandshake),
-  /** A client begins with it. */
+  /** A client's first request. */
   apiVersions: inEveryVersion(KEYS.apiVersions),
   createTopics: inEveryVersion(KEYS.createTopics),
   deleteTopics: inEveryVersion(KEYS.deleteTopics),
@@ -108,27 +108,27 @@ export const API = {
 
 export interface Api {
   readonly key: number;
-  /** The newest. */
+  /** The newest supported version. */
   readonly version: number;
-  /** The only one unless given. */
+  /** The oldest supported version. Default: `version`. */
   readonly oldest?: number;
-  /** From this version on the form is the "flexible" one. */
+  /** The first version that uses the "flexible" encoding. */
   readonly flexible?: number | undefined;
 }
 
-/** What the requests of administration clients are answered with (administration.ts). */
+/** The dependencies of the admin request handlers (administration.ts). */
 export interface AdministrationPorts {
-  /** To services that serve all of the cluster, as the caller. */
+  /** A channel to the cluster-wide services, with the caller's identity. */
   readonly channel: Channel;
-  /** To the broker of this process, where it has a port for Kafka's clients. */
+  /** A channel to the local broker, if it has a Kafka listener. */
   readonly ownChannel?: Channel | undefined;
   readonly version: number;
-  /** Whether the caller may do this. */
+  /** Checks the caller's authorization. */
   readonly permits: Admitted['permits'];
   readonly cluster: SeenCluster;
-  /** What the client is. */
+  /** The client's software. */
   readonly software: ClientSoftware;
-  /** Since 1970. */
+  /** Milliseconds since the Unix epoch. */
   readonly nowMs: () => number;
 }
 
@@ -137,7 +137,7 @@ export interface ClientSoftware {
   readonly version: string;
 }
 
-/** A level of what the cluster can do. */
+/** A feature of the cluster and its level. */
 export interface Feature {
   readonly name: string;
   readonly level: number;
@@ -163,7 +163,7 @@ export function readHeader(reader: KafkaReader): Header {
   return { key, version, correlationId, clientId: reader.nullableString() ?? '' };
 }
 
-/** Until this version clients break off where a feature can be at level 0. */
+/** Before this version, clients fail if a feature's level can be 0. */
 const WITH_LEVEL_0 = 4;
 
 export function writeApiVersions(
@@ -188,7 +188,7 @@ export function writeApiVersions(
   });
 }
 
-/** Answers in the order of the request, put together by topic again. */
+/** Regroups results, which are in request order, by topic. */
 export function byTopic<A, B>(topics: readonly OfTopic<A>[], answers: readonly B[]): OfTopic<B>[] {
   let at = 0;
   return topics.map(({ topic, partitions }) => {
@@ -198,7 +198,7 @@ export function byTopic<A, B>(topics: readonly OfTopic<A>[], answers: readonly B
   });
 }
 
-/** What comes one by one, by topic. */
+/** Groups a flat list by topic. */
 export function gathered<T extends { readonly topic: string }>(all: readonly T[]): OfTopic<T>[] {
   const topics = new Map<string, T[]>();
   for (const one of all) {
@@ -209,28 +209,28 @@ export function gathered<T extends { readonly topic: string }>(all: readonly T[]
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }));
 }
 
-/** Errors have Kafka's numbers. */
+/** Converts an error to its Kafka error code and message. */
 export function numbered(thrown: unknown): { readonly code: number; readonly message: string } {
   const { errorName, message } = toBarnabasError(thrown);
   return { code: v1.ErrorCode[errorName as keyof typeof v1.ErrorCode] ?? v1.ErrorCode.UNKNOWN_SERVER_ERROR, message };
 }
 
-/** Errors that pass, as clients know them in a heartbeat. */
+/** The transient errors that clients recognize in a heartbeat response. */
 const KNOWN_TO_PASS = new Set(['NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS']);
 
-/** As a member is told: clients end for good after an error that they do not know in a heartbeat. */
+/** Maps an error for a heartbeat response, where clients treat any unexpected error as fatal. */
 export function ofHeartbeat(thrown: unknown): BarnabasError {
   const error = toBarnabasError(thrown);
   return error.retriable && !KNOWN_TO_PASS.has(error.errorName) ? passing(error) : error;
 }
 
-/** The client tries again, and says all that it knows. */
+/** An error after which the client retries and sends its full state. */
 export const passing = ({ message }: BarnabasError): BarnabasError =>
   new BarnabasError('COORDINATOR_LOAD_IN_PROGRESS', message);
 
 /**
- * An error that passes, as the client of a group knows it in the answer to its request: Java's consumers end for good after
- * any other, and Kafka's coordinators have few.
+ * Maps a transient error to one that a group client expects for its request. Kafka's coordinators return only a few
+ * errors, and Java consumers treat any other as fatal.
  */
 export function passingAs(
   name: 'COORDINATOR_NOT_AVAILABLE' | 'COORDINATOR_LOAD_IN_PROGRESS',
@@ -240,12 +240,12 @@ export function passingAs(
   return !error.retriable || error.errorName === 'NOT_COORDINATOR' ? error : new BarnabasError(name, error.message);
 }
 
-/** A request that is refused as a whole: each of its parts is. */
+/** The result for each part of a request that was rejected as a whole. */
 export const refusedAll = (error: unknown): { readonly error: v1.Error | undefined } => ({
   error: errorToProto(toBarnabasError(error)),
 });
 
-/** 0, or the number of what has failed. */
+/** Runs `work`, and returns 0 or the error code of its failure. */
 export async function coded(work: () => Promise<void>): Promise<number> {
   try {
     await work();

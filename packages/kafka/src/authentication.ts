@@ -21,9 +21,9 @@ import type { Given } from './messages/codec.js';
 import { KEYS } from './messages/table.js';
 import type { Responses } from './messages/types.js';
 
-/** A client that was let in. */
+/** An admitted client. */
 export interface KafkaAdmitted extends Pick<Admitted, 'principal' | 'channel' | 'permits'> {
-  /** To the broker of this process, where it has a port for Kafka's clients. */
+  /** A channel to the local broker, if it has a Kafka listener. */
   readonly ownChannel: Channel | undefined;
   readonly close: () => void;
 }
@@ -38,47 +38,50 @@ export interface AuthenticationParts {
 }
 
 const { ErrorCode } = v1;
-/** Kafka's connection.failed.authentication.delay.ms: it slows down who guesses, and who tries again at once. */
+/** Kafka's connection.failed.authentication.delay.ms. It slows down password guessing and immediate retries. */
 const REFUSAL_DELAY_MS = 100;
 
 export class KafkaAuthentication {
-  /** By which it may come in without a login, or why not. */
+  /** The principal that the client has without SASL, or the error if it has none. */
   readonly #unproved: string | BarnabasError;
   #admitted: KafkaAdmitted | undefined;
-  /** Of the last login. */
+  /** The identity from the latest authentication. */
   #identity: Identity | undefined;
   /** Monotonic. */
   #loginEndsAt = Infinity;
   #exchange: SaslExchange | undefined;
   #hasFailed = false;
-  /** Who sends tokens alone, after SaslHandshake 0. */
+  /** Set while a client sends raw SASL tokens, after SaslHandshake version 0. */
   #tokensOf: string | undefined;
 
   constructor(private readonly parts: AuthenticationParts) {
     this.#unproved = attempt(() => parts.access.principalOf(parts.peer));
   }
 
-  /** The client has logged in, or need not. */
+  /** The client has authenticated, or does not need to. */
   get isKnown(): boolean {
     return this.#admitted !== undefined || typeof this.#unproved === 'string';
   }
 
-  /** The credentials that it has logged in with have ended. */
+  /** The client's credentials have expired. */
   get hasEnded(): boolean {
     return this.#identity?.isValid() === false;
   }
 
-  /** Its login was refused: the connection ends with the answer. */
+  /** Authentication has failed. The connection is closed after the response. */
   get hasFailed(): boolean {
     return this.#hasFailed;
   }
 
-  /** The client sends its login without requests around it. */
+  /** The client sends raw SASL tokens, not wrapped in requests. */
   get takesTokens(): boolean {
     return this.#tokensOf !== undefined;
   }
 
-  /** A token of such a login. Undefined: it is refused, and the connection ends, as no answer can say so. */
+  /**
+   * Handles a raw token. Returns undefined if it is rejected: no response can express that, so the connection is
+   * closed.
+   */
   async answerToken(token: Buffer): Promise<Buffer | undefined> {
     try {
       if (this.#exchange === undefined) return undefined;
@@ -94,13 +97,16 @@ export class KafkaAuthentication {
     }
   }
 
-  /** Undefined: the request is not about logging in. */
+  /** Returns undefined if this is not an authentication request. */
   answer(header: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter> | undefined {
     if (header.key === API.saslHandshake.key) return Promise.resolve(this.#handshake(header, reader, writer));
     return header.key === API.saslAuthenticate.key ? this.#authenticate(header, reader, writer) : undefined;
   }
 
-  /** The same for as long as the connection is open. Throws SASL_AUTHENTICATION_FAILED without a login that holds, where it takes one. */
+  /**
+   * The same for the lifetime of the connection. Throws SASL_AUTHENTICATION_FAILED if authentication is required and is
+   * missing or has expired.
+   */
   admitted(clientId: string): KafkaAdmitted {
     if (this.#admitted === undefined) {
       if (typeof this.#unproved !== 'string') throw this.#unproved;
@@ -150,7 +156,7 @@ export class KafkaAuthentication {
     await new Promise<void>((resolve) => void this.parts.timers.after(REFUSAL_DELAY_MS, resolve));
   }
 
-  /** Returns for how long the login holds, in milliseconds; 0: without an end. */
+  /** Returns the session lifetime in milliseconds, or 0 if it is unlimited. */
   #loggedIn(identity: Identity | undefined, clientId: string): number {
     const { clock, access } = this.parts;
     const principal = identity?.principal ?? ANONYMOUS_PRINCIPAL;

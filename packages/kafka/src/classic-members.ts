@@ -9,7 +9,7 @@ import type { ServiceClient } from '@barnabas/rpc';
 
 type Groups = ServiceClient<v1.GroupServiceDefinition>;
 
-/** How a member is called in a request. */
+/** Identifies a member in a request. */
 export interface ClassicMember {
   readonly groupId: string;
   readonly memberId: string;
@@ -17,13 +17,13 @@ export interface ClassicMember {
   readonly generation: number;
 }
 
-/** A request waits for so long at the coordinator, and is then sent again. */
+/** How long a request waits at the coordinator before it is sent again. */
 const WAIT_MS = 10_000;
 
-/** An id for a member that begins. */
+/** Generates the id of a new member. */
 export const newMemberId = (clientId: string): string => `${clientId === '' ? 'member' : clientId}-${randomUUID()}`;
 
-/** Resolves when the group has come together. `isOpen`: whether the client is there still. */
+/** Resolves when the group's join phase completes. `isOpen` returns whether the client is still connected. */
 export async function joinClassic(
   groups: Groups,
   asked: Omit<v1.JoinGroupRequest, 'maxWaitMs'>,

@@ -12,7 +12,7 @@ import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs
 
 const { ConfigResourceType, ConfigSource, AlterConfigOpType } = v1;
 
-/** Kafka's numbers of resource types. */
+/** Kafka's resource type codes. */
 const TYPES: ReadonlyMap<number, v1.ConfigResourceType> = new Map([
   [2, ConfigResourceType.TOPIC],
   [4, ConfigResourceType.BROKER],
@@ -20,7 +20,7 @@ const TYPES: ReadonlyMap<number, v1.ConfigResourceType> = new Map([
   [32, ConfigResourceType.GROUP],
 ]);
 
-/** Kafka's numbers of sources. */
+/** Kafka's config source codes. */
 const SOURCES: ReadonlyMap<v1.ConfigSource, number> = new Map([
   [ConfigSource.DYNAMIC_TOPIC_CONFIG, 1],
   [ConfigSource.DYNAMIC_BROKER_CONFIG, 2],
@@ -31,7 +31,7 @@ const SOURCES: ReadonlyMap<v1.ConfigSource, number> = new Map([
   [ConfigSource.DYNAMIC_GROUP_CONFIG, 8],
 ]);
 const [FOR_ALL_BROKERS, DEFAULT, DYNAMIC_GROUP] = [3, 5, 8];
-/** What was set on a resource itself while the cluster runs, and can be taken back. */
+/** The sources of dynamic values that are set on the resource itself, and can be removed. */
 const SET = new Set([1, 2, 7, 8]);
 
 const OPERATIONS = [
@@ -52,15 +52,15 @@ interface Change extends Resource {
 
 export interface Setting {
   readonly key: string;
-  /** Null: a secret, or a number that is not set. */
+  /** Null for a sensitive value, or an unset number. */
   readonly value: string | null;
   readonly source: number;
   readonly readOnly: boolean;
   readonly sensitive: boolean;
   readonly documentation: string;
-  /** Kafka's name of the type of its values. */
+  /** Kafka's name for the value type. */
   readonly type?: string | undefined;
-  /** The places that have a value for it, from the one that counts on. */
+  /** The sources that define a value for the key, highest precedence first. */
   readonly synonyms: readonly { readonly name: string; readonly value: string | null; readonly source: number }[];
 }
 
@@ -82,9 +82,9 @@ export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
   return { results: await Promise.all(results) };
 };
 
-/** Kafka's numbers of types of values are the places in this list. */
+/** Kafka's value type codes are indexes into this list. */
 const VALUE_TYPES = ['', 'BOOLEAN', 'STRING', 'INT', 'SHORT', 'LONG', 'DOUBLE', 'LIST', 'CLASS', 'PASSWORD'];
-/** Keys that Kafka declares with another type than theirs here. */
+/** Keys whose type in Kafka differs from their type in Barnabas. */
 const OTHER_TYPES: ReadonlyMap<string, string> = new Map([
   ['offsets.topic.replication.factor', 'SHORT'],
   ['transaction.state.log.replication.factor', 'SHORT'],
@@ -95,12 +95,12 @@ const OTHER_TYPES: ReadonlyMap<string, string> = new Map([
   ['log.dir', 'LIST'],
 ]);
 
-/** What DescribeConfigs and CreateTopics both tell of a key. */
+/** The fields of a key that DescribeConfigs and CreateTopics both return. */
 export function configOf({ key: name, value, readOnly, source: configSource, sensitive: isSensitive }: Setting) {
   return { name, value, readOnly, configSource, isSensitive };
 }
 
-/** Sets what is named, and takes back all else. */
+/** Sets the listed keys, and resets all others. */
 export const alterConfigs: Answer<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
   const changes = resources.map(async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
     const { settings } = await settingsOf(ports, { type, name }, undefined);
@@ -128,11 +128,11 @@ export const incrementalAlterConfigs: Answer<typeof KEYS.incrementalAlterConfigs
   return { responses: await alter(ports, changes, validateOnly) };
 };
 
-/** ListConfigResources: until this version a client asks for clients' metrics alone. */
+/** ListConfigResources: before this version, the request lists only client metrics resources. */
 const WITH_TYPES = 1;
 const CLIENT_METRICS = 16;
 
-/** Whatever may have settings, by type. */
+/** Lists the configurable resources, by type. */
 export const listConfigResources: Answer<typeof KEYS.listConfigResources> = async (
   { channel, version, cluster },
   { resourceTypes },
@@ -188,8 +188,8 @@ async function alter({ channel, cluster }: AdministrationPorts, changes: readonl
 }
 
 /**
- * kafka-reassign-partitions takes this key back together with the throttles of replication, also where it has not set it.
- * Brokers do not have it, and would refuse all of the change.
+ * kafka-reassign-partitions deletes this key along with the replication throttles, even if it never set it. Brokers do
+ * not have this key, and would reject the whole change.
  */
 const clearsDiskThrottle = ({ key, type }: v1.AlterConfigOp): boolean =>
   type === AlterConfigOpType.DELETE && key === 'replica.alter.log.dirs.io.max.bytes.per.second';
@@ -203,7 +203,7 @@ function typeOf(type: number): v1.ConfigResourceType {
   throw new BarnabasError('INVALID_REQUEST', `settings of resources of type ${type} are not known here`);
 }
 
-/** What a topic, broker or group has. */
+/** The configuration of a topic, broker or group. */
 export async function settingsOf(
   { channel, cluster }: AdministrationPorts,
   { type, name }: Resource,
@@ -225,7 +225,7 @@ export async function settingsOf(
     const { error, entries = [] } = results[0] ?? {};
     if (error !== undefined) return { error, settings: [] };
     const sourceOf = (from: v1.ConfigSource): number => {
-      // What is set for all brokers is set for the one that is seen.
+      // A cluster-wide default appears as a setting of the single broker that clients see.
       const isForAll = isOne && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
       return SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
     };
@@ -243,7 +243,7 @@ export async function settingsOf(
         synonyms: places.filter((one) => one.value !== null || one.source !== DEFAULT),
       };
     });
-    // Of all brokers Kafka tells only what is set.
+    // For the cluster-wide default, Kafka returns only the keys that are set.
     if (type === BROKER && name === '')
       return { settings: settings.filter(({ source }) => source === FOR_ALL_BROKERS) };
     if (type !== GROUP) return { settings };
@@ -263,17 +263,20 @@ export async function settingsOf(
   }
 }
 
-/** Keys that always have a value in Kafka, where monitors read them. Here those in milliseconds have the defaults. */
+/**
+ * Keys that always have a value in Kafka, and that monitoring tools read. In Barnabas the defaults are on the
+ * millisecond keys.
+ */
 const IN_HOURS: ReadonlyMap<string, string> = new Map([
   ['log.retention.hours', 'log.retention.ms'],
   ['log.roll.hours', 'log.roll.ms'],
   ['log.roll.jitter.hours', 'log.roll.jitter.ms'],
 ]);
 const HOUR_MS = 3_600_000;
-/** The greatest LONG of Kafka's, for which the greatest here stands. */
+/** Kafka's maximum LONG, which Barnabas represents by its own maximum integer. */
 const WITHOUT_END = '9223372036854775807';
 
-/** Over gRPC a key that is not set has an empty text, which clients of Kafka would parse as its type. */
+/** Over gRPC an unset key has an empty string, which Kafka clients would try to parse as the key's type. */
 function shownValue(
   { key, value, type }: Pick<v1.ConfigEntry, 'key' | 'value' | 'type'>,
   entries: readonly v1.ConfigEntry[],

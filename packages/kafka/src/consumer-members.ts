@@ -29,14 +29,14 @@ type Heartbeat = Requests[typeof KEYS.consumerGroupHeartbeat];
 export const consumerHeartbeat: Answer<typeof KEYS.consumerGroupHeartbeat, ConsumerPorts> = (ports, request) =>
   ports.consumers.heartbeat(ports, request);
 
-/** From this version on members choose their ids. */
+/** From this version on, members generate their own ids. */
 const WITH_OWN_IDS = 1;
-/** Shorter than a client waits for its answer. */
+/** Shorter than the client's request timeout. */
 const TIMEOUT_MS = 10_000;
 const JOINING = 0;
 
 export class ConsumerMembers {
-  /** By member, the version of the assignment that its client was told last. */
+  /** For each member, the assignment version last sent to its client. */
   readonly #told = new Map<string, number>();
 
   async heartbeat(
@@ -54,7 +54,7 @@ export class ConsumerMembers {
       const answer = await groups.consumerGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
       if (answer.error !== undefined) throw errorFromProto(answer.error);
       const { assignment, heartbeatIntervalMs } = answer;
-      // Who says all that it owns may have missed an answer.
+      // A client that reports all its partitions may have missed a response.
       const isNews = assignment !== undefined && (owned !== undefined || assignment.version !== this.#told.get(id));
       if (answer.memberEpoch < JOINING) this.#told.delete(id);
       else if (assignment !== undefined) this.#told.set(id, assignment.version);
@@ -63,7 +63,7 @@ export class ConsumerMembers {
     } catch (error) {
       this.#told.delete(id);
       const known = ofHeartbeat(error);
-      // A member with an epoch of before is only fenced where it has missed more than an answer, as what it owns shows.
+      // Fence a member with a stale epoch only if its owned partitions show that it missed more than one response.
       const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && owned === undefined;
       return { ...told(numbered(mayHaveMissed ? passing(known) : known)), memberId, memberEpoch };
     }

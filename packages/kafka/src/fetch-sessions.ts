@@ -11,7 +11,7 @@ type Request = Requests[typeof KEYS.fetch];
 export interface AskedPartition {
   /** Identifies the partition as the client names it. */
   readonly key: string;
-  /** As the client names it; empty where it uses the id. */
+  /** The name that the client sent; empty if it uses the topic id. */
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
@@ -25,23 +25,23 @@ export interface AskedPartition {
 export interface FetchTurn {
   /** 0 if there is no session. */
   readonly sessionId: number;
-  /** The partitions of earlier requests still count. Otherwise `named` is the whole set. */
+  /** Whether the partitions of earlier requests still apply. Otherwise `named` is the whole set. */
   readonly isIncremental: boolean;
   readonly named: readonly AskedPartition[];
   /** The keys of partitions that leave the session. */
   readonly forgotten: readonly string[];
 }
 
-/** The client begins a new session. */
+/** A session error, after which the client starts a new session. */
 export interface FetchRefusal {
   readonly errorCode: number;
 }
 
 const [FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH] = [70, 71];
-/** Epochs of requests that are part of no session, and that begin one. */
+/** The epochs of a sessionless request and of a request that starts a session. */
 const [NO_SESSION, NEW_SESSION] = [-1, 0];
 const MAX_EPOCH = 2 ** 31 - 1;
-/** What a node keeps for one connection. A client with more names them all each time. */
+/** The session size limit. A client with more partitions lists them all in every request. */
 const MAX_PARTITIONS = 10_000;
 
 export class FetchSessions {
@@ -49,14 +49,14 @@ export class FetchSessions {
   #epoch = 0;
   readonly #keys = new Set<string>();
 
-  /** `newId`: a positive number that other sessions do not have. */
+  /** `newId` returns a positive number that no other session uses. */
   constructor(private readonly newId: () => number) {}
 
   turn(request: Request): FetchTurn | FetchRefusal {
     const named = partitionsOf(request);
     const { sessionId, sessionEpoch, forgottenTopicsData } = request;
     if (sessionEpoch === NO_SESSION || sessionEpoch === NEW_SESSION) {
-      // Also a session that the client does not name: the partitions of this request replace those of the connection.
+      // Also clears a session that the request does not name: its partitions replace those of the connection.
       this.#clear();
       if (sessionEpoch === NEW_SESSION && named.length > 0 && named.length <= MAX_PARTITIONS) {
         this.#id = this.newId();

@@ -24,9 +24,9 @@ type Request = Requests[typeof KEYS.fetch];
 type Response = Given<Responses[typeof KEYS.fetch]>;
 
 export interface FetchingPorts {
-  /** To services that pass on to any leader. */
+  /** A channel to the services that forward to any leader. */
   readonly channel: Channel;
-  /** To the broker of this process, where it has a port for Kafka's clients. */
+  /** A channel to the local broker, if it has a Kafka listener. */
   readonly ownChannel?: Channel | undefined;
   readonly cluster: SeenCluster;
   readonly timers: Timers;
@@ -34,13 +34,13 @@ export interface FetchingPorts {
   readonly open: OpenReaders;
 }
 
-/** How many partitions are read, and how many sessions have begun, over all connections of a node. */
+/** Counts the open partition readers and the sessions started, over all connections of a node. */
 export interface OpenReaders {
   count: number;
   sessions: number;
 }
 
-/** Read ahead of all clients of a node: each partition has its share, from 64 KiB to 2 MiB. */
+/** The prefetch budget for all clients of a node. Each partition gets a share between 64 KiB and 2 MiB. */
 const TOTAL_BYTES = 256 * 1024 * 1024;
 const MIN_WINDOW_BYTES = 64 * 1024;
 const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
@@ -251,7 +251,7 @@ export class Fetching {
       // The failure is reported once. The next request opens a new reader.
       if (hasFailed) this.#closeReader(slot);
     }
-    // Those with more to send go last, so that every partition gets its turn under max_bytes.
+    // Partitions with more data move to the end, so that every partition is eventually served under max_bytes.
     for (const slot of served) if (slot.reader?.bytes !== 0 || slot.reader.hasEnded) this.#changed.add(slot);
     return { sessionId, responses: [...topics.values()], nodeEndpoints: hints.nodeEndpoints };
   }

@@ -3,11 +3,11 @@ import type { Socket } from 'node:net';
 
 const LENGTH_BYTES = 4;
 
-/** Cuts what arrives into requests. Each has memory of its own, or is a view of what one read of the socket gave. */
+/** Splits incoming bytes into requests. Each request has its own buffer, or is a view into one socket read. */
 export class Frames {
   readonly #pieces: Buffer[] = [];
   #size = 0;
-  /** The next one, once it is whole. */
+  /** The next request, once it is complete. */
   #next: Buffer | undefined;
 
   add(piece: Buffer): void {
@@ -15,7 +15,7 @@ export class Frames {
     this.#size += piece.length;
   }
 
-  /** Of the next request; undefined before its length has come. */
+  /** The length of the next request; undefined until its prefix has arrived. */
   get nextLength(): number | undefined {
     if (this.#next !== undefined) return this.#next.length;
     if (this.#size < LENGTH_BYTES) return undefined;
@@ -24,7 +24,7 @@ export class Frames {
     return begin.readInt32BE(0);
   }
 
-  /** The next request, without its length; undefined before it is whole. */
+  /** The next request without its length prefix; undefined until it is complete. */
   peek(): Buffer | undefined {
     if (this.#next !== undefined) return this.#next;
     const length = this.nextLength;
@@ -34,12 +34,12 @@ export class Frames {
     return this.#next;
   }
 
-  /** It is taken. */
+  /** Removes the request that `peek` returned. */
   drop(): void {
     this.#next = undefined;
   }
 
-  /** The first bytes, of which there are so many. */
+  /** Removes and returns this many bytes, which must already be buffered. */
   #take(bytes: number): Buffer {
     this.#size -= bytes;
     const [first] = this.#pieces;
@@ -65,8 +65,8 @@ export class Frames {
 }
 
 /**
- * Writes an answer behind its length, without putting it together, and answers of the same turn by one call of the system.
- * False: the client has yet to take what came before.
+ * Writes a length-prefixed response without concatenating its pieces. Responses in the same event loop turn share one
+ * system call. Returns false if the client has not yet read earlier data.
  */
 export function writeFrame(socket: Socket, pieces: readonly Buffer[]): boolean {
   const length = Buffer.allocUnsafe(LENGTH_BYTES);

@@ -8,12 +8,12 @@ import type { Address } from '@barnabas/common/config';
 import { hashOf } from './rendezvous.js';
 import type { KafkaGateways, KafkaNode } from './seen-cluster.js';
 
-/** Ids have six digits, so that people do not take them for those of brokers. */
+/** Ids have six digits, so that they are not mistaken for broker ids. */
 const [FIRST_ID, IDS] = [100_000, 900_000];
 
 /**
- * `alive`: the gateways of the set, the same array until there is a change. Until there is another one than `own`, this
- * gateway is a single node that stands for all brokers; from then on it keeps the id of its address.
+ * `alive` returns the gateways of the set, as the same array until they change. Until it knows of another gateway, this
+ * one appears as a single node that represents all brokers. From then on it keeps the id derived from its address.
  */
 export function knownGateways(own: Address, alive: () => readonly Address[]): () => KafkaGateways | undefined {
   const isOwn = ({ host, port }: Address): boolean => host === own.host && port === own.port;
@@ -25,14 +25,14 @@ export function knownGateways(own: Address, alive: () => readonly Address[]): ()
     const others = addresses.filter((one) => !isOwn(one));
     if (gateways === undefined && others.length === 0) return undefined;
     const nodes = nodesAt([own, ...others]);
-    // One that leaves serves on where there is no other.
+    // A gateway that is leaving remains advertised if there is no other.
     const isNamed = others.length === 0 || addresses.some(isOwn);
     gateways = { own: present(nodes.find(isOwn), 'this gateway'), all: nodes.filter((one) => isNamed || !isOwn(one)) };
     return gateways;
   };
 }
 
-/** In the order of their ids. Of two addresses with one hash, the later one has the next id. */
+/** Sorted by id. If two addresses have the same hash, the later one gets the next id. */
 function nodesAt(addresses: readonly Address[]): readonly KafkaNode[] {
   const nodes = new Map<number, KafkaNode>();
   for (const { host, port } of addresses.toSorted((a, b) => (formatAddress(a) < formatAddress(b) ? -1 : 1))) {

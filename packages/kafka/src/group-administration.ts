@@ -22,20 +22,20 @@ const STATES: ReadonlyMap<v1.GroupState, string> = new Map([
 ]);
 const CONSUMERS = 'consumer';
 const [CLASSIC, CONSUMER, SHARE, STREAMS] = ['Classic', 'Consumer', 'Share', 'Streams'];
-/** The protocol type of groups whose members work on tasks (streams-administration.ts). */
+/** The protocol type of streams groups, whose members are assigned tasks (streams-administration.ts). */
 const OF_STREAMS = 'streams';
 
-/** As the newer protocol calls states. */
+/** The state names of the newer group protocol. */
 const NEWER_STATES: ReadonlyMap<v1.GroupState, string> = new Map([
   ...STATES,
   [GroupState.RECONCILING, 'Reconciling'],
   [GroupState.ASSIGNING, 'Assigning'],
 ]);
 
-/** ListGroups: from this version on clients know that groups have types. */
+/** ListGroups: from this version on, clients support group types. */
 const WITH_TYPES = 5;
 
-/** Clients ask each broker, and put the answers together: a group is told by its coordinator alone. */
+/** Clients query every broker and merge the responses, so only its coordinator lists a group. */
 export const listGroups: Answer<typeof KEYS.listGroups> = async ({ channel, version, cluster }, request) => {
   const found = await channel
     .client(v1.GroupServiceDefinition)
@@ -48,7 +48,7 @@ export const listGroups: Answer<typeof KEYS.listGroups> = async ({ channel, vers
     const groupState = notReady === true ? 'NotReady' : known;
     return { groupId, protocolType: protocolType || CONSUMERS, groupType, groupState };
   });
-  // Older clients do not know that there are others.
+  // Older clients do not know about share groups.
   if (version >= WITH_TYPES) listed.push(...(await listedShares(channel)));
   const isWanted = (filter: readonly string[], name: string): boolean =>
     filter.length === 0 || filter.some((one) => one.toLowerCase() === name.toLowerCase());
@@ -81,7 +81,7 @@ async function describedGroups(channel: Channel, groupIds: string[]): Promise<re
     .catch((error: unknown) => ({
       groups: groupIds.map((groupId) => v1.DescribedGroup.create({ groupId, ...refusedAll(error) })),
     }));
-  // Clients ask for these by a request of their own.
+  // Clients describe these groups with a separate request.
   return groups.map((group) => {
     if (group.protocolType !== OF_STREAMS) return group;
     const { groupId } = group;
@@ -90,7 +90,7 @@ async function describedGroups(channel: Channel, groupIds: string[]): Promise<re
   });
 }
 
-/** DescribeGroups: from this version on a group that is not there is an error. Older clients take it for one that is dead. */
+/** DescribeGroups: from this version on, a missing group is an error. Older clients see it as a dead group. */
 const WITH_MISSING = 6;
 
 export const describeGroups: Answer<typeof KEYS.describeGroups> = async (ports, asked) => {
@@ -112,7 +112,7 @@ export const describeGroups: Answer<typeof KEYS.describeGroups> = async (ports, 
           groupInstanceId: member.instanceId || null,
           clientId: member.clientId,
           clientHost: `/${member.clientHost}`,
-          // What others say and are given is known to them alone.
+          // The metadata and assignments of other protocol types are opaque.
           ...(protocolType === CONSUMERS ? consumersForm(member) : {}),
         })),
       };
@@ -120,7 +120,7 @@ export const describeGroups: Answer<typeof KEYS.describeGroups> = async (ports, 
   };
 };
 
-/** As consumers of the classic protocol tell each other. */
+/** Encodes the subscription and assignment in the classic consumer protocol's format. */
 function consumersForm({ subscription, assignment }: v1.DescribedMember) {
   const [memberMetadata, memberAssignment] = [new KafkaWriter(), new KafkaWriter()];
   writeSubscription(memberMetadata, subscription?.topics ?? []);
@@ -128,7 +128,7 @@ function consumersForm({ subscription, assignment }: v1.DescribedMember) {
   return { memberMetadata: memberMetadata.build(), memberAssignment: memberAssignment.build() };
 }
 
-/** Where the client wants to know. */
+/** The authorized operations, if the client requested them. */
 export const operationsOf = (
   ports: Pick<AdministrationPorts, 'permits'>,
   asked: { readonly includeAuthorizedOperations: boolean },
@@ -137,7 +137,7 @@ export const operationsOf = (
 
 const [CLASSIC_MEMBER, CONSUMER_MEMBER] = [0, 1];
 
-/** Groups of the type `Consumer`. Clients ask for others by DescribeGroups then. */
+/** Describes groups of type `Consumer`. Clients fall back to DescribeGroups for other types. */
 export const describeConsumerGroups: Answer<typeof KEYS.consumerGroupDescribe> = async (ports, asked) => {
   const found = await describedGroups(ports.channel, [...asked.groupIds]);
   return {
@@ -185,7 +185,7 @@ export const deleteGroups: Answer<typeof KEYS.deleteGroups> = async ({ channel }
     .client(v1.GroupServiceDefinition)
     .deleteGroups({ groupIds })
     .catch((error: unknown) => ({ results: refused(error) }));
-  // Of share groups too: the request does not say which they are.
+  // Also try share groups, because the request does not specify the group type.
   const left = results.filter(({ error }) => error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND);
   const shares = channel.client(v1.ShareServiceDefinition);
   const { groups } =

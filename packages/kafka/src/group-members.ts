@@ -36,36 +36,36 @@ interface Assignment {
 
 export interface GroupMember {
   readonly groupId: string;
-  /** As the client knows it: the coordinator's id, and behind that the incarnation, from the second on. */
+  /** The id that the client knows: the coordinator's id, followed by the incarnation from the second one on. */
   readonly memberId: string;
   readonly incarnation: number;
-  /** Of a static member; empty for others, and for one that has not joined here. */
+  /** A static member's instance id. Empty for dynamic members, and for members that have not joined here. */
   readonly instanceId: string;
-  /** It has joined through another gateway, and not yet here. */
+  /** The member joined through another gateway, and has not yet joined through this one. */
   readonly isElsewhere: boolean;
   epoch: number;
-  /** Kafka's: the epoch of the last JoinGroup. */
+  /** Kafka's generation id: the member epoch at the last JoinGroup. */
   generation: number;
-  /** What the coordinator was told that the member owns. */
+  /** The owned partitions that were reported to the coordinator. */
   applied: Assignment;
-  /** What it is to own instead. */
+  /** The new assignment, which is not yet applied. */
   next: Assignment | undefined;
-  /** As its client has asked for; undefined until it has joined here. */
+  /** The timeout that the client requested; undefined until it has joined here. */
   sessionTimeoutMs: number | undefined;
   seenAtMs: number;
 }
 
 const FIRST_INCARNATION = 1;
-/** `consumer-UUID.1`, then `consumer-UUID.1.2`. Members that assign themselves have nothing behind the UUID. */
+/** `consumer-UUID.1`, then `consumer-UUID.1.2`. Members with client-side assignment have no suffix after the UUID. */
 const MEMBER_ID = /^(.+-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\.1)(?:\.(\d{1,9}))?$/s;
-/** The generation of a client that is to give up what it has from another gateway. No member epoch is 0. */
+/** The generation of a client that must revoke the partitions it got through another gateway. No member epoch is 0. */
 const GIVING_UP = 0;
 const NOTHING: Assignment = { version: 0, partitions: [] };
-/** The coordinator has removed a member that was silent for so long, whatever it is set to. */
+/** After this long without contact, the coordinator has removed a member, whatever its session timeout. */
 const FORGOTTEN_MS = 3_600_000;
-/** Partitions that others have given up meanwhile come with another assignment at once. */
+/** Partitions that other members have revoked meanwhile arrive immediately in a further assignment. */
 const ROUNDS = 3;
-/** A new member looks this often for partitions that others give up. */
+/** The interval at which a new member polls for partitions that other members revoke. */
 const LOOK_MS = 250;
 
 export class GroupMembers {
@@ -87,17 +87,17 @@ export class GroupMembers {
       readonly sessionTimeoutMs: number;
       readonly rebalanceTimeoutMs: number;
       readonly subscription: Subscription;
-      /** The coordinator's assignor that the client needs; empty or absent: any. */
+      /** The server-side assignor that the client needs. Empty or absent means any. */
       readonly assignor?: string;
-      /** Whether the client is there still. */
+      /** Whether the client is still connected. */
       readonly isOpen: () => boolean;
     },
   ): Promise<GroupMember> {
     const { groupId, instanceId, clientId, clientHost, rebalanceTimeoutMs, subscription } = asked;
     const known = asked.memberId === '' ? undefined : this.get(groupId, asked.memberId);
-    // A member from another gateway first gets an empty assignment, gives up what it reads, and joins again. Otherwise:
-    //   1. M reads p; its gateway ends. Meanwhile p is to move to member N, which waits for M to release it.
-    //   2. M joins here as a new member that owns nothing: N gets p while M still reads it.
+    // A member from another gateway first gets an empty assignment, revokes its partitions, and rejoins. Otherwise:
+    //   1. M reads p, and its gateway stops. Meanwhile p is reassigned to member N, which waits for M to release it.
+    //   2. M joins here as a new member that owns nothing, so N gets p while M is still reading it.
     if (known?.isElsewhere === true && subscription.owned.some(({ partitions }) => partitions.length > 0)) return known;
     const isNew = known === undefined || known.isElsewhere;
     const member = isNew ? { ...beginning(groupId, clientId, known), instanceId } : known;
@@ -122,7 +122,9 @@ export class GroupMembers {
     return member;
   }
 
-  /** By topic, for SyncGroup. Throws REBALANCE_IN_PROGRESS where the member has joined through another gateway. */
+  /**
+   * The assignment by topic, for SyncGroup. Throws REBALANCE_IN_PROGRESS if the member joined through another gateway.
+   */
   assignmentOf(member: GroupMember): OfTopic<number>[] {
     if (member.isElsewhere && member.generation !== GIVING_UP) throw joinAgain();
     const { applied, next } = member;
@@ -133,7 +135,7 @@ export class GroupMembers {
     return [...topics].map(([topic, partitions]) => ({ topic, partitions }));
   }
 
-  /** Throws REBALANCE_IN_PROGRESS where the member is to join again. */
+  /** Throws REBALANCE_IN_PROGRESS if the member must rejoin. */
   async heartbeat(groups: Groups, member: GroupMember): Promise<void> {
     if (member.isElsewhere) throw joinAgain();
     member.next = (await this.#beat(groups, member, {})) ?? member.next;
@@ -147,7 +149,7 @@ export class GroupMembers {
     await this.#beat(groups, member, {});
   }
 
-  /** Whether it is such a member, here or at another gateway. */
+  /** Whether this is a classic member with server-side assignment, on this gateway or another. */
   has(_groupId: string, memberId: string): boolean {
     return isClassicMember(memberId);
   }
@@ -169,7 +171,7 @@ export class GroupMembers {
     return member;
   }
 
-  /** The first heartbeat of a member: a static one takes the place of the one with its instance id. */
+  /** Sends a member's first heartbeat. A static member replaces the member that holds its instance id. */
   async #begin(
     groups: Groups,
     member: GroupMember,
@@ -181,7 +183,7 @@ export class GroupMembers {
       try {
         return await this.#beat(groups, member, terms);
       } catch (error) {
-        // Another client may be quicker to take the place.
+        // Another client may claim the instance id first.
         if (instanceId === '' || round === ROUNDS) throw error;
         await releaseInstance(groups, { groupId, memberId: coordinatorsId(member), instanceId }, isKnown, error);
       }
@@ -201,7 +203,7 @@ export class GroupMembers {
         const answer = await this.#beat(groups, member, {});
         if (answer !== undefined) this.#apply(member, answer);
       } catch (error) {
-        // It is a member already: who joined again as a new one would wait for this one.
+        // The member has already joined. If the client rejoined as a new member, it would wait for this one.
         if (!toBarnabasError(error).retriable) throw error;
       }
     }
@@ -218,7 +220,7 @@ export class GroupMembers {
     this.#members.set(idOf(member), member);
   }
 
-  /** Another assignment than the applied one; undefined: there is none. */
+  /** Sends a heartbeat. Returns the assignment if it differs from the applied one. */
   async #beat(
     groups: Groups,
     member: GroupMember,
@@ -258,19 +260,19 @@ async function isToGetSome(groups: Groups, member: GroupMember): Promise<boolean
   return group.state === v1.GroupState.ASSIGNING || (own !== undefined && own.target.length > 0);
 }
 
-/** Whether a client of the classic protocol has such a member id, here or at another gateway. */
+/** Whether the id belongs to a classic protocol client, on this gateway or another. */
 export const isClassicMember = (memberId: string): boolean => MEMBER_ID.test(memberId);
 
 function joinAgain(): BarnabasError {
   return new BarnabasError('REBALANCE_IN_PROGRESS', 'the member has joined through another gateway: join again');
 }
 
-/** How the coordinator knows a member. */
+/** The member's id at the coordinator. */
 export function coordinatorsId({ memberId }: Pick<GroupMember, 'memberId'>): string {
   return MEMBER_ID.exec(memberId)?.[1] ?? memberId;
 }
 
-/** A new member, or the next incarnation of one that was elsewhere. */
+/** Creates a new member, or the next incarnation of one from another gateway. */
 function beginning(groupId: string, clientId: string, before: GroupMember | undefined): GroupMember {
   if (before === undefined) {
     const memberId = `${clientId === '' ? 'consumer' : clientId}-${randomUUID()}.${FIRST_INCARNATION}`;

@@ -17,11 +17,11 @@ export interface GroupPorts {
   readonly version: number;
   readonly clientId: string;
   readonly address: string;
-  /** Whether the client is there still. */
+  /** Whether the client is still connected. */
   readonly isOpen: () => boolean;
 }
 
-/** Members of the classic protocol find their coordinator again, and go on. */
+/** After this error, classic members rediscover their coordinator and continue. */
 const codeOf = (error: unknown): number => numbered(passingAs('COORDINATOR_NOT_AVAILABLE', error)).code;
 
 const groupsOf = ({ channel }: GroupPorts) => channel.client(v1.GroupServiceDefinition);
@@ -46,7 +46,7 @@ export const syncGroup: Answer<typeof KEYS.syncGroup, GroupPorts> = async (ports
   const { groupId, memberId, generationId, protocolType, protocolName, assignments } = request;
   const { members, isOpen } = ports;
   try {
-    // The client compares them with what JoinGroup told.
+    // The client compares these with the JoinGroup response.
     const agreed = { protocolType, protocolName };
     if (!members.has(groupId, memberId)) {
       const assignment = await syncClassic(groupsOf(ports), memberOf(request), [...assignments], isOpen);
@@ -60,7 +60,7 @@ export const syncGroup: Answer<typeof KEYS.syncGroup, GroupPorts> = async (ports
   }
 };
 
-/** LeaveGroup: until this version a member leaves by itself alone. */
+/** LeaveGroup: before this version, a member can remove only itself. */
 const WITH_LEAVERS = 3;
 
 export const leaveGroup: Answer<typeof KEYS.leaveGroup, GroupPorts> = async (
@@ -84,7 +84,7 @@ export const leaveGroup: Answer<typeof KEYS.leaveGroup, GroupPorts> = async (
   return { members: await Promise.all(left) };
 };
 
-/** Assignors of Kafka's clients in whose place the coordinator assigns; kafkajs has its own name for one. */
+/** The client-side assignors that the coordinator replaces with its own. kafkajs has a different name for one. */
 const REPLACED = new Set(['range', 'roundrobin', 'sticky', 'cooperative-sticky', 'uniform', 'RoundRobinAssigner']);
 
 interface Joined {
@@ -96,14 +96,14 @@ interface Joined {
 }
 
 /**
- * Consumers whose first assignor is one of REPLACED are members to whom the coordinator assigns; all others assign
- * themselves. All members of a group are of one kind: a consumer that supports both takes the kind that the group has.
+ * Consumers whose first assignor is in REPLACED get server-side assignment, and all others use client-side assignment.
+ * All members of a group use the same mode, so a consumer that supports both adopts the group's.
  */
 export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports, request) => {
   const { groupId, sessionTimeoutMs, memberId: known, groupInstanceId, protocolType, protocols } = request;
   const { members, clientId, address: clientHost, isOpen } = ports;
   const groups = groupsOf(ports);
-  // Of old clients there is one timeout.
+  // Old clients send only a session timeout.
   const rebalanceTimeoutMs = request.rebalanceTimeoutMs < 0 ? sessionTimeoutMs : request.rebalanceTimeoutMs;
   const instanceId = groupInstanceId ?? '';
   const replaced = protocolType === 'consumer' ? protocols.find(({ name }) => REPLACED.has(name)) : undefined;
@@ -129,7 +129,8 @@ export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports
       return await assignedBy('range');
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.errorName !== 'UNSUPPORTED_ASSIGNOR') throw error;
-      // The operator has removed it, so the client runs its own, unless the coordinator assigns for this group already.
+      // The operator has disabled this assignor, so the client runs its own, unless the group already uses server-side
+      // assignment.
       if (known !== '') return assignedBy('');
       return assigning().catch((other: unknown) => (isOfOtherKind(other) ? assignedBy('') : Promise.reject(other)));
     }

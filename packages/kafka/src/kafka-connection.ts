@@ -34,11 +34,11 @@ export interface KafkaConnectionParts extends AuthenticationParts {
   readonly open: OpenReaders;
   readonly clock: Clock;
   readonly cluster: SeenCluster;
-  /** Later connections have greater ones. */
+  /** Increases with each new connection. */
   readonly number: number;
 }
 
-/** What a client that was let in has here. */
+/** The state of an admitted client. */
 interface Session {
   readonly admitted: KafkaAdmitted;
   readonly channel: Channel;
@@ -58,7 +58,7 @@ export class KafkaConnection {
   readonly #consumers = new ConsumerMembers();
   readonly #streamsMembers = new StreamsMembers();
   #software: ClientSoftware = { name: '', version: '' };
-  /** Since it has logged in, where it must. */
+  /** Whether the client has requested the API versions since it authenticated, if authentication is required. */
   #hasVersions = false;
   #isClosed = false;
 
@@ -66,12 +66,12 @@ export class KafkaConnection {
     this.authentication = new KafkaAuthentication(parts);
   }
 
-  /** Whether requests of this kind may follow each other before they are answered: a producer has several on their way. */
+  /** Whether this kind of request may be pipelined. A producer has several requests in flight. */
   mayOverlap(frame: Buffer): boolean {
     return this.#session !== undefined && frame.readInt16BE(0) === API.produce.key;
   }
 
-  /** In pieces. Undefined: no answer is wanted. Rejects where the connection cannot go on. */
+  /** Returns the response in pieces, or undefined if none is expected. Rejects if the connection must be closed. */
   async answer(frame: Buffer): Promise<readonly Buffer[] | undefined> {
     if (this.authentication.takesTokens) {
       const token = await this.authentication.answerToken(frame);
@@ -98,7 +98,7 @@ export class KafkaConnection {
       throw new BarnabasError('UNSUPPORTED_VERSION', `request ${key} in version ${version} is not taken`);
     }
     if (version >= (known.flexible ?? Infinity)) {
-      // Of the headers.
+      // The tagged fields of the headers.
       reader.flexible().end();
       writer.flexible().end();
     }
@@ -109,16 +109,16 @@ export class KafkaConnection {
 
   async #apiVersions({ version, clientId }: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter> {
     if (version > API.apiVersions.version) {
-      // A newer client is told in the oldest form, and asks again.
+      // A newer client gets the error in the oldest format, and retries.
       writeApiVersions(writer, { error: ErrorCode.UNSUPPORTED_VERSION, version: 0, features: [] });
       return writer;
     }
     const knowsFeatures = isFlexible(KEYS.apiVersions, version);
-    // Of the header; that of the answer is of the oldest form too.
+    // The request header's tagged fields. The response header always has the oldest format.
     if (knowsFeatures) reader.tags();
     const { clientSoftwareName, clientSoftwareVersion } = readRequest(KEYS.apiVersions, version, reader);
     this.#software = { name: clientSoftwareName, version: clientSoftwareVersion };
-    // Clients begin with this request, to learn versions. One that asks again wants the features of the cluster.
+    // Clients send this request first, to learn the versions. A client that repeats it wants the cluster's features.
     const isAgain = this.#hasVersions;
     this.#hasVersions = this.authentication.isKnown;
     const features = knowsFeatures && isAgain ? await featuresOf(this.#sessionOf(clientId).channel) : [TRANSACTIONS];
@@ -160,7 +160,7 @@ export class KafkaConnection {
     }
   }
 
-  /** The connection's session; a new one after the client has logged in again. */
+  /** The connection's session. Re-authentication starts a new one. */
   #sessionOf(clientId: string): Session {
     const admitted = this.authentication.admitted(clientId);
     if (this.#session?.admitted === admitted) return this.#session;

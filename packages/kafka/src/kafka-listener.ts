@@ -25,7 +25,7 @@ import { KafkaTransactions } from './transactions.js';
 
 export interface KafkaListenerOptions {
   readonly listener: Address;
-  /** Where clients reach this node; undefined: at the listener. */
+  /** The advertised address. Default: the listener's address. */
   readonly advertised: Address | undefined;
   readonly maxRequestBytes: number;
   /** Default: Kafka's. */
@@ -34,32 +34,32 @@ export interface KafkaListenerOptions {
   readonly environment: Environment;
 }
 
-/** What a node answers its clients with. */
+/** The services with which a node handles client requests. */
 export interface KafkaServices {
-  /** To services that serve all of the cluster. */
+  /** The cluster-wide services. */
   readonly localServer: LocalServer;
-  /** To the services of this process's broker, where it has one. */
+  /** The services of the local broker, if there is one. */
   readonly ownServer?: LocalServer | undefined;
   readonly metadata: KafkaMetadata;
 }
 
 /** A header without a client id. */
 const LEAST_REQUEST_BYTES = 8;
-/** A client that has not logged in sends nothing larger, and is not waited for any longer. */
+/** The request size limit and the timeout for a client that has not authenticated. */
 const FIRST_REQUEST_BYTES = 64 * 1024;
 const LOGIN_MS = 30_000;
 /**
- * A connection waits so long for a node that starts; then its client is to try again, or another node. kafkajs takes a
- * connection whose first request has timed out for a sound one, and fails with it for good.
+ * How long a connection waits for a starting node before the client must retry, here or elsewhere. kafkajs treats a
+ * connection whose first request timed out as healthy, and then fails permanently.
  */
 const EARLY_MS = 2_000;
 /** Kafka's connections.max.idle.ms. */
 const IDLE_MS = 600_000;
-/** Connections are looked through this often for credentials that have ended. */
+/** The interval for checking connections for expired credentials. */
 const REVIEW_MS = 5_000;
-/** Kafka's clients have five on their way. */
+/** Kafka clients have up to five requests in flight. */
 const MAX_UNDER_WAY = 16;
-/** Of requests that are under way over one connection, or of answers that its client does not take. */
+/** The per-connection limit on in-flight request bytes, and on response bytes that the client has not read. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 
 export class KafkaListener {
@@ -72,7 +72,7 @@ export class KafkaListener {
   readonly #served = new Map<Socket, KafkaConnection>();
   #connections = 0;
   #services: KafkaServices | undefined;
-  /** Connections that have come before the node serves. */
+  /** Connections that arrived before the node was serving. */
   readonly #early = new Map<Socket, { readonly peer: PeerFacts; readonly limit: Timer }>();
   #port = 0;
   #review: Timer | undefined;
@@ -98,7 +98,7 @@ export class KafkaListener {
     return this.#port;
   }
 
-  /** Rejects with INVALID_CONFIG where the port cannot be had. Clients that connect wait a moment for `serve`. */
+  /** Rejects with INVALID_CONFIG if the port cannot be bound. Clients that connect wait briefly for `serve`. */
   async listen(): Promise<void> {
     const { environment, access, listener, advertised } = this.options;
     const { logger } = environment;
@@ -136,14 +136,16 @@ export class KafkaListener {
   #hold(socket: Socket, peer: PeerFacts): void {
     const limit = this.options.environment.timers.after(EARLY_MS, () => {
       this.#early.delete(socket);
-      // After a reset kafkajs goes to its next address, after a close to the same. TLS sockets cannot send one.
+      // kafkajs tries its next address after a reset, but the same one after a close. TLS sockets cannot send a reset.
       if (socket.destroyed || socket instanceof TLSSocket) socket.destroy();
       else socket.resetAndDestroy();
     });
     this.#early.set(socket, { peer, limit });
   }
 
-  /** Where this client reaches the node. Behind "every interface" it is where it has come in. */
+  /**
+   * The address to advertise to this client. On a wildcard listener, it is the address to which the client connected.
+   */
   #addressFor({ localAddress }: Socket): Address {
     const { listener, advertised } = this.options;
     if (advertised !== undefined) return advertised;
@@ -197,7 +199,7 @@ export class KafkaListener {
     };
     const frames = new Frames();
     let [answered, underWay, bytesUnderWay] = [Promise.resolve(), 0, 0];
-    /** All that are under way may have others behind them. */
+    /** Whether all in-flight requests allow pipelining. */
     let isOverlapping = true;
     const next = (): Buffer | undefined => {
       const length = frames.nextLength;
@@ -237,7 +239,7 @@ export class KafkaListener {
         });
         answered.catch(fail);
       }
-      // What is here whole waits for its turn: no more is read until then.
+      // While a complete request is waiting to be processed, read no more.
       if (frames.peek() === undefined) socket.resume();
       else socket.pause();
     };

@@ -3,7 +3,7 @@ import { endpointOf, KAFKA_ENDPOINT } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { KafkaBrokers, KafkaMetadata, KafkaNode } from './seen-cluster.js';
 
-/** `own`: the broker of this process, where it has a port for Kafka's clients. */
+/** `own` is the local broker, if it has a Kafka listener. */
 export function knownMetadata(source: Pick<MetadataSource, 'image'>, own?: KafkaBrokers['own']): KafkaMetadata {
   const partitionsOf = (topic: string) => source.image.topics.named(topic)?.partitions ?? [];
   return {

@@ -12,7 +12,7 @@ export class LeaderHints {
 
   constructor(private readonly cluster: SeenCluster) {}
 
-  /** For the part of an answer that is about the partition. */
+  /** The leader hint for one partition of a response. */
   of(errorCode: number, topic: string, partition: number) {
     const found = MOVED.has(errorCode) ? this.cluster.newLeader(topic, partition) : undefined;
     if (found === undefined) return {};
@@ -20,7 +20,7 @@ export class LeaderHints {
     return { currentLeader: { leaderId: found.node.id, leaderEpoch: found.epoch } };
   }
 
-  /** Where those are that were named. */
+  /** The endpoints of the leaders named in the hints. */
   get nodeEndpoints() {
     return [...this.#nodes.values()].map(({ id: nodeId, host, port, rack }) => {
       return { nodeId, host, port, rack: rack === '' ? null : rack };

@@ -10,11 +10,11 @@ import type { Requests } from './messages/types.js';
 import type { KafkaNode, SeenCluster } from './seen-cluster.js';
 
 const { ErrorCode } = v1;
-/** Metadata: until this version no topics means all of them. */
+/** Metadata: before this version, an empty topic list means all topics. */
 const WITH_NONE = 1;
-/** From this version on a topic may be told without its name. */
+/** From this version on, a topic may be returned without its name. */
 const WITHOUT_NAMES = 12;
-/** Clients that are told no epoch do not ask where it ended. */
+/** Clients that receive no leader epoch do not request its end offset. */
 const UNKNOWN_EPOCH = -1;
 
 export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
@@ -44,7 +44,7 @@ export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
   };
 };
 
-/** Older clients hear of an error by topic alone. */
+/** Older clients can receive errors only per topic. */
 function refused(
   { code: errorCode }: { readonly code: number },
   cluster: SeenCluster,
@@ -82,7 +82,7 @@ export async function topicsFound(
   const client = channel.client(v1.MetadataServiceDefinition);
   const names = topics?.flatMap(({ topicId, name }) => (topicId === '' && name !== null ? name : [])) ?? [];
   const ids = new Set(topics?.flatMap(({ topicId }) => (topicId === '' ? [] : topicId)));
-  // No names: all topics.
+  // An empty list of names would return all topics.
   const brokersOnly = topics !== null && names.length === 0;
   const found = await client.getMetadata({ topics: names, brokersOnly, allowAutoTopicCreation });
   if (ids.size === 0) return found;
@@ -90,7 +90,7 @@ export async function topicsFound(
   return { ...found, topics: [...found.topics, ...all.topics.filter(({ topicId }) => ids.has(topicId))] };
 }
 
-/** FindCoordinator: from this version on it asks for several at once. */
+/** FindCoordinator: from this version on, a request can contain several keys. */
 const WITH_SEVERAL = 4;
 const [GROUPS, TRANSACTIONS, SHARE_STATE] = [0, 1, 2];
 
@@ -109,12 +109,12 @@ export const findCoordinator: Answer<typeof KEYS.findCoordinator> = async (ports
 };
 
 async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: number, key: string): Promise<KafkaNode> {
-  // Each node passes on what is asked of it (share-state-requests.ts).
+  // Every node forwards these requests (share-state-requests.ts).
   if (type === SHARE_STATE) return cluster.own;
   if (type !== GROUPS && type !== TRANSACTIONS) {
     throw new BarnabasError('INVALID_REQUEST', `there is no coordinator of type ${type}`);
   }
-  // Gateways pass on what coordinators say.
+  // Gateways forward requests to the coordinators.
   if (!cluster.hasBrokers) {
     return placed(cluster.coordinatorOf(type === GROUPS ? CONSUMER_OFFSETS_TOPIC : TRANSACTION_STATE_TOPIC, key));
   }
@@ -124,7 +124,7 @@ async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: nu
     if (error !== undefined) throw errorFromProto(error);
     return placed(cluster.nodeOf(brokerId));
   }
-  // The first to ask makes the topic.
+  // The first request creates the topic.
   const [transaction] = (
     await channel.client(v1.TransactionServiceDefinition).describeTransactions({ transactionalIds: [key] })
   ).transactions;

@@ -26,29 +26,29 @@ interface Batch {
   readonly topic: string;
   readonly partition: number;
   readonly header: BatchHeader;
-  /** Of its user, producer and partition. */
+  /** Identifies the user, producer and partition. */
   readonly key: string;
 }
 
-/** Sequences that have come here one after the other; `next` is exclusive. */
+/** A run of consecutive sequence numbers received on this node. `next` is exclusive. */
 interface Run {
   readonly from: number;
   readonly next: number;
 }
 
-/** Produce: from this version on a client knows the epoch of its transaction, and counts from 0 in each. */
+/** Produce: from this version on, a client knows its transaction's epoch, and starts each at sequence 0. */
 const WITH_TRUE_EPOCH = 12;
-/** The longest ago is forgotten, and asked for again. */
+/** Beyond this limit the oldest entry is evicted, and looked up again when needed. */
 const MAX_KEPT = 100_000;
 
-/** What all connections of a node have seen, by user, producer and partition. */
+/** The sequences seen on all connections of a node, by user, producer and partition. */
 export class SeenSequences {
   readonly runs = new Map<string, Run>();
-  /** The sequence that was refused, and the epoch of its transaction. */
+  /** The rejected sequence number, and the epoch of its transaction. */
   readonly refused = new Map<string, { readonly sequence: number; readonly epoch: number }>();
 }
 
-/** One for a connection. */
+/** One instance per connection. */
 export class MovedProducers {
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -58,7 +58,7 @@ export class MovedProducers {
     private readonly transactions: () => Transactions,
   ) {}
 
-  /** Calls `produce` for requests in their order, unless it refuses them. */
+  /** Calls `produce` in request order, for the requests that are not rejected. */
   async produce(
     version: number,
     request: Request,
@@ -95,7 +95,7 @@ export class MovedProducers {
     return run !== undefined && run.from <= baseSequence && baseSequence <= run.next ? run : undefined;
   }
 
-  /** Throws OUT_OF_ORDER_SEQUENCE_NUMBER, and REQUEST_TIMED_OUT where it cannot be told now. */
+  /** Throws OUT_OF_ORDER_SEQUENCE_NUMBER, or REQUEST_TIMED_OUT if the check cannot be made now. */
   async #checkUnwritten(transactionalId: string, batches: readonly Batch[]): Promise<void> {
     const service = this.transactions();
     const [found] = (await service.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
@@ -103,9 +103,9 @@ export class MovedProducers {
     const { producerId, producerEpoch: epoch, beganEpoch } = found;
     const doubted = batches.filter(({ key, header }) => {
       const refused = this.seen.refused.get(key);
-      // Its client has aborted, and has written nothing there since.
+      // The client has aborted, and has not written to the partition since.
       if (refused?.sequence === header.baseSequence && refused.epoch < epoch) return false;
-      // Others are fenced. The first transaction counts from 0, as its client does.
+      // Other producers are fenced. The first transaction starts at sequence 0, as its client does.
       return header.producerId === producerId && header.producerEpoch === beganEpoch && epoch > beganEpoch;
     });
     if (doubted.length === 0) return;
@@ -120,7 +120,7 @@ export class MovedProducers {
   }
 }
 
-/** Those to whose partitions the open transaction has written. */
+/** The batches for partitions to which the open transaction has already written. */
 async function writtenOf(
   service: Transactions,
   { producerId, producerEpoch, partitions: joined }: v1.DescribedTransaction,
@@ -133,7 +133,8 @@ async function writtenOf(
   });
   return batches.filter(({ topic, partition }, index) => {
     const told = partitions[index];
-    // For a producer that may not read the topic. The coordinator also names partitions of the transaction before.
+    // The fallback for a producer that may not read the topic. The coordinator also lists partitions of the previous
+    // transaction.
     if (told === undefined || isFinal(told.error)) {
       return joined.some((one) => one.topic === topic && one.partition === partition);
     }
@@ -143,14 +144,14 @@ async function writtenOf(
   });
 }
 
-/** Whether there is an error that stays. Throws one that passes, as one after which producers send again. */
+/** Whether there is a permanent error. Throws a transient one, as an error that producers retry. */
 function isFinal(error: v1.Error | undefined): boolean {
   if (error === undefined) return false;
   if (!errorFromProto(error).retriable) return true;
   throw new BarnabasError('REQUEST_TIMED_OUT', `nothing is written, send it again: ${error.message}`);
 }
 
-/** These versions name topics. What is no batch is refused later, for its partition alone. */
+/** These versions identify topics by name. An invalid batch is rejected later, for its partition only. */
 function batchesOf(principal: string, { topicData }: Request): readonly Batch[] {
   return topicData.flatMap(({ name: topic, partitionData }) =>
     partitionData.flatMap(({ index: partition, records }) => {

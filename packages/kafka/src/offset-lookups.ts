@@ -44,7 +44,7 @@ export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = as
       topic,
       partitions: partitions.map(({ partition, leaderEpoch: asked }) => {
         const one = next() ?? NOTHING;
-        // An epoch that the leader has not reached has no end. A gateway may be behind the leader, and cannot tell.
+        // An epoch that the leader has not reached has no end offset. A gateway cannot check this, because it may lag.
         const leader = cluster.isDirect(topic, partition) ? cluster.metadata.leaderOf(topic, partition) : undefined;
         const { offset: endOffset, leaderEpoch } = asked > (leader?.epoch ?? Infinity) ? NOTHING : one;
         return { partition, errorCode: one.errorCode, leaderEpoch, endOffset };
@@ -55,7 +55,10 @@ export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = as
 
 const NOTHING: Found = { errorCode: v1.ErrorCode.UNKNOWN_SERVER_ERROR, offset: -1, timestampMs: -1, leaderEpoch: -1 };
 
-/** In the order of the entries. Where clients reach leaders themselves, this broker answers for what it leads. */
+/**
+ * Returns results in entry order. If clients contact leaders directly, this broker responds only for partitions that it
+ * leads.
+ */
 async function found(
   { channel, ownChannel, cluster }: AdministrationPorts,
   entries: readonly v1.ListOffsetsEntry[],
@@ -90,7 +93,7 @@ async function found(
   return isOwn.map((one) => (one ? nextOwn() : nextOther()) ?? NOTHING);
 }
 
-/** Times below 0 stand for ends of the log. */
+/** Negative timestamps denote the start or end of the log. */
 export function specOf(timestampMs: number): v1.ListOffsetsEntry['spec'] {
   switch (timestampMs) {
     case -1:

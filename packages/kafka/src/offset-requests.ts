@@ -16,7 +16,7 @@ export interface OffsetPorts {
   readonly version: number;
 }
 
-/** The client asks again. */
+/** The client retries after this error. */
 const codeOf = (error: unknown): number => numbered(passingAs('COORDINATOR_LOAD_IN_PROGRESS', error)).code;
 
 export const commitOffsets: Answer<typeof KEYS.offsetCommit, OffsetPorts> = async ({ members, offsets }, request) => {
@@ -46,13 +46,13 @@ export const commitOffsets: Answer<typeof KEYS.offsetCommit, OffsetPorts> = asyn
 
 type Committed = Requests[typeof KEYS.offsetCommit]['topics'][number]['partitions'][number];
 
-/** Of old clients no leader epoch is known. */
+/** Old clients send no leader epoch. */
 export const committedWith = (one: Pick<Committed, 'committedLeaderEpoch' | 'committedMetadata'>) => ({
   leaderEpoch: one.committedLeaderEpoch < 0 ? undefined : one.committedLeaderEpoch,
   metadata: one.committedMetadata ?? '',
 });
 
-/** The group member that commits; undefined: the client commits without being a member, as those that assign themselves. */
+/** The committing group member. Undefined if the client is not a member, such as a consumer with manual assignment. */
 export function committerOf(members: GroupMembers, member: ClassicMember): Committer | undefined {
   const { groupId, memberId, generation, instanceId } = member;
   if (generation < 0) return undefined;
@@ -66,7 +66,7 @@ export function committerOf(members: GroupMembers, member: ClassicMember): Commi
   };
 }
 
-/** OffsetFetch: from these versions on there is an error for the group as a whole, and there may be several. */
+/** OffsetFetch: the versions that added a group-level error, and multiple groups per request. */
 const [WITH_ERROR, WITH_GROUPS] = [2, 8];
 
 type Group = Requests[typeof KEYS.offsetFetch]['groups'][number];
@@ -80,7 +80,7 @@ export const fetchOffsets: Answer<typeof KEYS.offsetFetch, OffsetPorts> = async 
   const group = { groupId: request.groupId, memberId: null, memberEpoch: -1, topics };
   const { errorCode, topics: found } = await placesOf(ports, group, requireStable);
   if (errorCode === 0 || ports.version >= WITH_ERROR) return { errorCode, topics: found };
-  // Older clients look for the error at each partition.
+  // Older clients expect the error on each partition.
   const refused = (partitionIndex: number) => ({ partitionIndex, ...NOTHING_COMMITTED, errorCode });
   return { topics: topics?.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes.map(refused) })) };
 };
@@ -94,7 +94,7 @@ const shown = ({ partition, offset, leaderEpoch, metadata, code }: Found) => ({
   committedOffset: offset,
   committedLeaderEpoch: leaderEpoch,
   metadata,
-  // In Kafka a topic that is not there yet has no offsets. Told of an error, Java's consumers end.
+  // In Kafka, a topic that does not exist yet simply has no offsets. Java consumers treat an error here as fatal.
   errorCode: code === v1.ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? 0 : code,
 });
 
@@ -104,11 +104,11 @@ async function placesOf(ports: OffsetPorts, group: Group, requireStable: boolean
   const asked = topics?.flatMap(({ name: topic, topicId, partitionIndexes }) =>
     partitionIndexes.map((partition) => ({ topic, topicId, partition })),
   );
-  // Members of the classic protocol need not say who they are.
+  // Classic members need not identify themselves.
   const isKnown = memberId === '' || ports.members.has(groupId, memberId);
   const member: Partial<v1.FetchOffsetsRequest> = isKnown ? {} : { memberId, memberEpoch };
   try {
-    // Without topics a client asks for all that the group has.
+    // A request without topics asks for all of the group's offsets.
     const isNothing = asked?.length === 0;
     const found = isNothing ? [] : await ports.offsets.fetch(groupId, asked ?? [], { ...member, requireStable });
     const next = inOrder(found);

@@ -11,10 +11,10 @@ import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import { specOf } from './offset-lookups.js';
 
-/** Who commits. */
+/** Identifies the committing member. */
 export type Committer = Pick<v1.CommitOffsetsRequest, 'memberId' | 'memberEpoch' | 'incarnation' | 'instanceId'>;
 
-/** A partition of a topic by name, or by id where there is one. */
+/** A partition, identified by topic name, or by topic id if there is one. */
 interface Place {
   readonly topic: string;
   readonly topicId?: string;
@@ -30,7 +30,7 @@ export interface PlacedOffset extends Place {
 const [LATEST, EARLIEST] = [-1, -2];
 
 export class GroupOffsets {
-  /** What the client has seen or committed last. */
+  /** The offsets that the client last fetched or committed. */
   readonly #last = new Map<string, number>();
 
   constructor(
@@ -38,7 +38,7 @@ export class GroupOffsets {
     private readonly log: () => Pick<ServiceClient<v1.LogServiceDefinition>, 'listOffsets'>,
   ) {}
 
-  /** Resolves with Kafka's error number for each. `member`: undefined for a consumer that assigns itself. */
+  /** Resolves with a Kafka error code per offset. `member` is undefined for a consumer with manual assignment. */
   async commit(
     groupId: string,
     member: Committer | undefined,
@@ -49,7 +49,7 @@ export class GroupOffsets {
     const offsets = placed.map(({ offset, leaderEpoch, metadata, ...place }) =>
       v1.OffsetToCommit.create({ partition: place, offset, leaderEpoch, metadata, replaces: true }),
     );
-    // Older producers name no member, and Kafka asks them for none.
+    // Older producers send no member id, and Kafka does not require one from them.
     const forAnyMember = (member === undefined && transaction !== undefined) || undefined;
     const request = v1.CommitOffsetsRequest.create({ groupId, ...member, offsets, transaction, forAnyMember });
     const { results, error } = await this.groups().commitOffsets(request);
@@ -78,7 +78,7 @@ export class GroupOffsets {
     return { ...place, offset: place.offset === EARLIEST || isDeleted ? earliest : latest, leaderEpoch: undefined };
   }
 
-  /** Of these partitions; of none: of all that the group has. */
+  /** Fetches the offsets of these partitions, or all of the group's offsets if none are given. */
   async fetch(
     groupId: string,
     partitions: readonly Place[],
@@ -91,7 +91,7 @@ export class GroupOffsets {
     return offsets.map(({ partition: place, offset, leaderEpoch, metadata, error: failure }) => {
       const { topic = '', topicId = '', partition = 0 } = place ?? {};
       if (failure === undefined) {
-        // A client names topics in one way or the other.
+        // A client identifies topics either by name or by id.
         for (const id of ['', topicId]) {
           this.#last.set(idOf(groupId, { topic, topicId: id, partition }), offset);
         }
@@ -101,7 +101,7 @@ export class GroupOffsets {
   }
 }
 
-/** Members of the classic protocol join again after ILLEGAL_GENERATION, and break off after what they do not know. */
+/** Classic members rejoin after ILLEGAL_GENERATION, and treat unknown errors as fatal. */
 function toClassic(code: number): number {
   const { STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH, ILLEGAL_GENERATION } = v1.ErrorCode;
   return code === STALE_MEMBER_EPOCH || code === FENCED_MEMBER_EPOCH ? ILLEGAL_GENERATION : code;

@@ -6,11 +6,11 @@
 import { v1 } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 
-/** From these versions on. */
+/** The first versions with each feature. */
 export const WITH_BATCHES = 3;
 const [WITH_THROTTLE, WITH_TIMES] = [1, 2];
 
-/** Undefined: no answer is wanted. */
+/** Returns undefined if no response is expected. */
 export function refuseMessages(version: number, reader: KafkaReader, writer: KafkaWriter): KafkaWriter | undefined {
   const acks = reader.int16();
   reader.int32(); // timeout

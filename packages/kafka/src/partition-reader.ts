@@ -4,22 +4,22 @@ import type { Channel, MessageStream } from '@barnabas/rpc';
 import type { AskedPartition } from './fetch-sessions.js';
 
 interface ReaderTerms extends Omit<AskedPartition, 'key' | 'maxBytes'> {
-  /** The leader is to be of the epoch that the client knows. */
+  /** The leader's epoch must match the one that the client knows. */
   readonly checksEpoch: boolean;
   readonly isCommitted: boolean;
   readonly windowBytes: number;
-  /** Empty: the client is sent to no other replica. */
+  /** If empty, the client is never redirected to another replica. */
   readonly rack: string;
 }
 
 interface ReaderPorts {
   readonly channel: Channel;
-  /** Of all connections. */
+  /** The number of open readers, over all connections. */
   readonly open: { count: number };
   readonly onNews: () => void;
 }
 
-/** Batches in a row, and the offset behind them. */
+/** Consecutive batches, and the offset after them. */
 interface Batches {
   readonly batches: Buffer;
   readonly nextOffset: number;
@@ -36,12 +36,12 @@ export class PartitionReader {
   readonly #grantBytes: number;
   #takenBytes = 0;
   bytes = 0;
-  /** It has yet to hear of the partition, or to get the first of the records that are there. */
+  /** The reader is still waiting for the partition's state, or for the first of its existing records. */
   isOpening = true;
-  /** Nothing follows what is there. */
+  /** No data will follow what is buffered. */
   hasEnded = false;
   error: BarnabasError | undefined;
-  /** Where the log parts from what the client has read. */
+  /** Where the log diverges from what the client has read. */
   diverging: v1.DivergingLog | undefined;
   /** A replica that is nearer to the client. */
   preferredReplica: number | undefined;
@@ -82,12 +82,15 @@ export class PartitionReader {
     this.#grant(windowBytes);
   }
 
-  /** Whether the client goes on where this reader is. */
+  /** Whether the client's fetch position matches this reader's. */
   goesOn({ offset, leaderEpoch }: Pick<AskedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
     return this.#position === offset && this.#isCommitted === isCommitted && this.#leaderEpoch >= leaderEpoch;
   }
 
-  /** Whole batches in pieces. `isFirst`: one is taken whatever its size, as by the first partition of an answer. */
+  /**
+   * Returns whole batches, in pieces. With `isFirst`, as for the first partition of a response, at least one batch is
+   * returned regardless of its size.
+   */
   take(maxBytes: number, isFirst: boolean): { readonly pieces: readonly Buffer[]; readonly size: number } {
     const pieces: Buffer[] = [];
     let size = 0;
@@ -141,7 +144,7 @@ export class PartitionReader {
   }
 }
 
-/** The batches that fit, and those that do not; `isFirst`: one is taken whatever its size. */
+/** Splits the batches into those that fit and the rest. With `isFirst`, one is taken regardless of its size. */
 function divided(
   whole: Batches,
   maxBytes: number,

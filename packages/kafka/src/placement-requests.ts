@@ -85,7 +85,7 @@ export const listPartitionReassignments: Answer<typeof KEYS.listPartitionReassig
   };
 };
 
-/** Of this broker alone: a client asks each for its own. */
+/** Applies to this broker only, because a client sends each broker its own request. */
 export const alterReplicaLogDirs: Answer<typeof KEYS.alterReplicaLogDirs> = async ({ channel, cluster }, { dirs }) => {
   const brokerId = cluster.own.id;
   const replicas = dirs.flatMap(({ path: logDir, topics }) =>
@@ -113,7 +113,7 @@ export const alterReplicaLogDirs: Answer<typeof KEYS.alterReplicaLogDirs> = asyn
 /** Kafka's max.request.partition.size.limit. */
 const MAX_PARTITIONS = 2_000;
 
-/** By name, from where the cursor stands; the answer ends where there are more partitions than are wanted. */
+/** Returns topics sorted by name, starting at the cursor. The response ends at the partition limit. */
 export const describeTopicPartitions: Answer<typeof KEYS.describeTopicPartitions> = async (
   ports,
   { topics, responsePartitionLimit, cursor },
@@ -143,7 +143,7 @@ export const describeTopicPartitions: Answer<typeof KEYS.describeTopicPartitions
         leaderId: cluster.leaderOf(name, partitionIndex, leader)?.id ?? -1,
         replicaNodes: replicas,
         isrNodes: isr,
-        // Clients take no null for either.
+        // Clients do not accept null for either field.
         eligibleLeaderReplicas: rest.eligibleLeaderReplicas,
         lastKnownElr: [],
         offlineReplicas: replicas.filter((id) => !serving.has(id)),

@@ -19,13 +19,13 @@ import { isStale } from './transactions.js';
 import type { KafkaTransactions, Producer } from './transactions.js';
 
 export interface ProducingPorts {
-  /** To services that pass on to any leader. */
+  /** A channel to the services that forward to any leader. */
   readonly channel: Channel;
-  /** To the broker of this process, where it has a port for Kafka's clients. */
+  /** A channel to the local broker, if it has a Kafka listener. */
   readonly ownChannel?: Channel | undefined;
   readonly cluster: SeenCluster;
   readonly transactions: KafkaTransactions;
-  /** Later connections have greater ones. */
+  /** Increases with each new connection. */
   readonly number: number;
 }
 
@@ -34,7 +34,7 @@ type Response = Given<Responses[typeof KEYS.produce]>;
 
 type Terms = Pick<v1.ProduceRequest, 'acks' | 'timeoutMs' | 'transactionalId'>;
 
-/** One partition of a request: where it is, and what came of it. */
+/** One partition of a request, with its result. */
 interface Part {
   readonly topic: string;
   readonly partition: number;
@@ -61,7 +61,7 @@ export class Producing {
     for (const line of this.#lines.values()) line.close();
   }
 
-  /** Undefined: no answer is wanted. */
+  /** Resolves with undefined if no response is expected. */
   async produce(version: number, request: Request): Promise<Response | undefined> {
     const { cluster } = this.ports;
     const { acks, timeoutMs, transactionalId, topicData } = request;
@@ -96,7 +96,7 @@ export class Producing {
 
   #route(routes: Map<Channel, Part[]>, part: Part, isTransactional: boolean): void {
     const { channel, ownChannel, cluster } = this.ports;
-    // While its coordinator is busy, a transaction waits in the services that pass on.
+    // Transactional writes use the forwarding services, where they wait while the coordinator is busy.
     const isDirect = ownChannel !== undefined && !isTransactional && cluster.isDirect(part.topic, part.partition);
     const route = isDirect ? ownChannel : channel;
     const known = routes.get(route);
@@ -121,8 +121,8 @@ export class Producing {
   }
 
   /**
-   * Of a client that keeps its epoch from one transaction to the next. Where the batches are refused for an epoch that this
-   * node believed in, they are sent again with the one that the coordinator tells, in their order.
+   * Sends the batches of a client that keeps its epoch across transactions. If they are rejected because this node's
+   * epoch was stale, they are resent in order with the epoch that the coordinator reports.
    */
   async #sendStamped(channel: Channel, terms: Terms, transactionalId: string, parts: readonly Part[]): Promise<void> {
     const { transactions } = this.ports;
@@ -134,7 +134,7 @@ export class Producing {
     if (renewed !== undefined) await this.#sendAs(channel, terms, transactionalId, refused);
   }
 
-  /** Returns the producer as which the batches were sent; undefined: none was. */
+  /** Returns the producer identity under which the batches were sent; undefined if none were sent. */
   async #sendAs(
     channel: Channel,
     terms: Terms,
@@ -173,7 +173,7 @@ export class Producing {
   }
 }
 
-/** What a request over gRPC could not say, or would be refused for as a whole. */
+/** Detects input that a gRPC request cannot express, or that would cause the whole request to be rejected. */
 function faultOf({ records }: Part, acks: number): BarnabasError | undefined {
   if (!ACKS.has(acks)) return new BarnabasError('INVALID_REQUIRED_ACKS', `acks is 0, 1 or -1 (all), not ${acks}`);
   return records.length === 0
@@ -188,7 +188,7 @@ function answerOf({ topic, partition: index, result = NO_RESULT }: Part, hints: 
   if (result instanceof BarnabasError || result.error !== undefined) {
     const { code, message: errorMessage } =
       result instanceof BarnabasError ? numbered(result) : (result.error ?? numbered(NO_RESULT));
-    // Leaders of Kafka know no other error of a producer that is fenced, nor do older clients.
+    // This is the only error that Kafka leaders return for a fenced producer, and the only one that older clients know.
     const errorCode = code === v1.ErrorCode.PRODUCER_FENCED ? v1.ErrorCode.INVALID_PRODUCER_EPOCH : code;
     const nowhere = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
     return { index, errorCode, errorMessage, ...nowhere, ...hints.of(errorCode, topic, index) };
@@ -197,7 +197,7 @@ function answerOf({ topic, partition: index, result = NO_RESULT }: Part, hints: 
   return { index, baseOffset, logAppendTimeMs, logStartOffset };
 }
 
-/** One stream, which is opened again after it has ended. */
+/** One produce stream, which is reopened after it ends. */
 class ProduceLine {
   #stream: MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> | undefined;
   #correlation = 0;

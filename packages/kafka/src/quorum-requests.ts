@@ -9,7 +9,7 @@ import type { KEYS } from './messages/table.js';
 
 const LISTENER = 'CONTROLLER';
 
-/** Whatever partitions are asked for: there is one metadata log. */
+/** Ignores the requested partitions, because there is only one metadata log. */
 export const describeQuorum: Answer<typeof KEYS.describeQuorum> = async ({ channel, nowMs }, { topics }) => {
   const quorum = await channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
   if ('code' in quorum) return told(quorum);
@@ -22,7 +22,7 @@ export const describeQuorum: Answer<typeof KEYS.describeQuorum> = async ({ chann
       replicaDirectoryId: directoryId,
       logEndOffset,
       lastFetchTimestamp: id === leaderId ? -1 : heardMs,
-      // When a replica that is behind had everything is not known.
+      // The time at which a lagging replica was last caught up is unknown.
       lastCaughtUpTimestamp: lag === 0 ? heardMs : -1,
     };
   };
@@ -54,7 +54,7 @@ export const removeVoter: Answer<typeof KEYS.removeRaftVoter> = async ({ channel
   return changed(admin, clusterId, () => admin.removeVoter({ id, directoryId, timeoutMs: 0 }));
 };
 
-/** A controller is known for as long as it is a voter, or follows the quorum: nothing is left of it to remove. */
+/** A controller is known only while it is a voter or follows the quorum, so there is no registration to remove. */
 export const unregisterController: Answer<typeof KEYS.unregisterController> = async (ports, { controllerId }) => {
   if (!ports.permits({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
     return told({ code: v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED, message: 'this needs ALTER on the cluster' });
@@ -66,7 +66,7 @@ export const unregisterController: Answer<typeof KEYS.unregisterController> = as
   return told({ code: v1.ErrorCode.INVALID_REQUEST, message });
 };
 
-/** `clusterId`: of the cluster that is meant; null: whichever this is. */
+/** `clusterId` is the expected cluster id. Null matches any cluster. */
 async function changed(
   admin: ServiceClient<v1.AdminServiceDefinition>,
   clusterId: string | null,
@@ -84,10 +84,10 @@ async function changed(
   }
 }
 
-/** Kafka's error, which only its clients have. */
+/** An error that exists only for Kafka clients. */
 const INCONSISTENT_CLUSTER_ID = 104;
 
-/** UpdateFeatures: from this version on a downgrade has types. */
+/** UpdateFeatures: from this version on, a downgrade has a type. */
 const WITH_TYPES = 1;
 const UPGRADE = 1;
 
@@ -106,10 +106,10 @@ export const updateFeatures: Answer<typeof KEYS.updateFeatures> = async ({ chann
   }
 };
 
-/** Each transaction has an epoch of its own, and clients may know it. */
+/** Each transaction has its own epoch, which is exposed to clients. */
 export const TRANSACTIONS: Feature = { name: 'transaction.version', level: 2, min: 0, max: 2 };
 
-/** What ApiVersions tells a client that may know it. */
+/** The features that ApiVersions returns to a client that is allowed to see them. */
 export async function featuresOf(channel: Channel): Promise<readonly Feature[]> {
   const { features } = await channel
     .client(v1.AdminServiceDefinition)

@@ -6,7 +6,7 @@ import { numbered, refusedAll } from './apis.js';
 import type { KEYS } from './messages/table.js';
 import type { Requests } from './messages/types.js';
 
-/** How a filter matches: this name, the default, any of both. */
+/** A filter's match types: an exact name, the default entity, or any of these. */
 const [EXACT, DEFAULT] = [0, 1];
 
 export const describeClientQuotas: Answer<typeof KEYS.describeClientQuotas> = async (
@@ -58,7 +58,7 @@ const PLACES: ReadonlyMap<string, string> = new Map([
   ['ip', 'ips'],
 ]);
 
-/** As configurations of quotas are called: users/NAME/clients/ID. What it cannot be called is refused there. */
+/** The name of a quota's configuration: users/NAME/clients/ID. The configuration API rejects invalid names. */
 function pathOf(entity: Entity): string {
   const types = [...PLACES.keys()];
   const inOrder = [...entity].sort((one, other) => types.indexOf(one.entityType) - types.indexOf(other.entityType));

@@ -3,7 +3,7 @@
  * different releases must compute the same hashes.
  */
 
-/** The node that has what is called so; undefined: there are no nodes. */
+/** The node that owns this name; undefined if there are no nodes. */
 export function chosenFor<Node extends { readonly id: number }>(
   name: string,
   nodes: readonly Node[],
@@ -17,7 +17,7 @@ export function chosenFor<Node extends { readonly id: number }>(
   return chosen;
 }
 
-/** FNV-1a, mixed. */
+/** FNV-1a, followed by a mixing step. */
 export function hashOf(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);

@@ -12,60 +12,60 @@ import { chosenFor } from './rendezvous.js';
 
 export interface KafkaNode extends Address {
   readonly id: number;
-  /** Empty if it has none. */
+  /** Empty if the node has no rack. */
   readonly rack: string;
 }
 
 export interface KafkaLeader {
-  /** Its broker id; -1: there is none now. */
+  /** The leader's broker id; -1 if there is currently no leader. */
   readonly id: number;
   readonly epoch: number;
 }
 
-/** What the node knows of the cluster, as it is now. */
+/** The node's current view of the cluster. */
 export interface KafkaMetadata {
-  /** Undefined: there is no such topic. */
+  /** Undefined if the topic does not exist. */
   readonly topicName: (topicId: string) => string | undefined;
-  /** Undefined: there is no such partition. */
+  /** Undefined if the partition does not exist. */
   readonly leaderOf: (topic: string, partition: number) => KafkaLeader | undefined;
-  /** 0: there is no such topic. */
+  /** 0 if the topic does not exist. */
   readonly partitionsOf: (topic: string) => number;
-  /** Absent: this node has no broker, and stands for all of them. */
+  /** Absent if this node has no broker, and so represents all of them. */
   readonly brokers?: KafkaBrokers | undefined;
-  /** Of a node without a broker. Absent or undefined: it knows no other gateway. */
+  /** For a node without a broker. Absent or undefined if it knows no other gateway. */
   readonly gateways?: (() => KafkaGateways | undefined) | undefined;
 }
 
 /** Gateways that appear as the brokers of one cluster. */
 export interface KafkaGateways {
   readonly own: KafkaNode;
-  /** Those that clients are to use, by id: one at least, and not this one while it leaves. */
+  /** The gateways that clients should use, by id. There is at least one, and this one is excluded while it leaves. */
   readonly all: readonly KafkaNode[];
 }
 
-/** Brokers with ports for Kafka's clients. */
+/** The brokers that have Kafka listeners. */
 export interface KafkaBrokers {
   /** The broker of this process. */
   readonly own: Pick<KafkaNode, 'id' | 'rack'>;
-  /** Those that serve: the same array until there is a change. */
+  /** The live brokers. Returns the same array until they change. */
   readonly all: () => readonly KafkaNode[];
-  /** Those that are registered and do not serve. */
+  /** The brokers that are registered but not serving. */
   readonly fenced?: () => readonly KafkaNode[];
-  /** Every broker that serves has such a port. */
+  /** Whether every live broker has a Kafka listener. */
   readonly isComplete: () => boolean;
 }
 
 export const unknownId = (topicId: string): BarnabasError =>
   new BarnabasError('UNKNOWN_TOPIC_ID', `there is no topic with the id ${topicId}: it was deleted, perhaps made anew`);
 
-/** Of a gateway that knows no other. */
+/** The node id of a gateway that knows no other. */
 const NODE_ID = 1;
 const NONE: readonly KafkaNode[] = [];
 
 export class SeenCluster {
   #known: { readonly all: readonly KafkaNode[]; readonly nodes: readonly KafkaNode[] } | undefined;
 
-  /** `here`: where clients reach this node. */
+  /** `here` is this node's advertised address. */
   constructor(
     private readonly here: Address,
     readonly metadata: KafkaMetadata,
@@ -75,14 +75,14 @@ export class SeenCluster {
     return this.metadata.brokers !== undefined;
   }
 
-  /** This node, which serves whatever it is asked for. */
+  /** This node, which accepts any request. */
   get own(): KafkaNode {
     const { host, port } = this.here;
     const { id, rack } = this.metadata.brokers?.own ?? { id: NODE_ID, rack: '' };
     return this.metadata.gateways?.()?.own ?? { id, host, port, rack };
   }
 
-  /** Where clients send what Kafka's controller does. */
+  /** The node to which clients send requests meant for Kafka's controller. */
   get controllerId(): number {
     const { nodes, own } = this;
     return (nodes.find(({ id }) => id === own.id) ?? nodes[0] ?? own).id;
@@ -100,19 +100,21 @@ export class SeenCluster {
     return this.#known.nodes;
   }
 
-  /** Where clients find what this broker leads; undefined: there is no leader. */
+  /** The node that clients contact for partitions that this broker leads; undefined if there is no leader. */
   nodeOf(brokerId: number): KafkaNode | undefined {
     if (brokerId < 0) return undefined;
     const { nodes, own } = this;
     return nodes.find(({ id }) => id === brokerId) ?? nodes[brokerId % nodes.length] ?? own;
   }
 
-  /** Where clients find a partition that this broker leads; undefined: there is no leader. */
+  /** The node that clients contact for this partition, given its leader; undefined if there is no leader. */
   leaderOf(topic: string, partition: number, brokerId: number): KafkaNode | undefined {
     return this.hasBrokers || brokerId < 0 ? this.nodeOf(brokerId) : chosenFor(`${topic}/${partition}`, this.nodes);
   }
 
-  /** Clients reach the partition's leader themselves, so that this broker answers for nothing but its own replicas. */
+  /**
+   * Whether clients contact the partition's leader directly, in which case this broker serves only its own replicas.
+   */
   isDirect(topic: string, partition: number): boolean {
     const { brokers, leaderOf } = this.metadata;
     if (brokers === undefined) return false;
@@ -121,8 +123,8 @@ export class SeenCluster {
   }
 
   /**
-   * The node at which clients find the coordinator of a group or transactional id. `topic` has the states of its kind.
-   * Undefined: there is none now.
+   * The node that clients contact as the coordinator of a group or transactional id. `topic` is the internal topic that
+   * stores its state. Undefined if there is currently no coordinator.
    */
   coordinatorOf(topic: string, id: string): KafkaNode | undefined {
     const { brokers, partitionsOf, leaderOf } = this.metadata;
@@ -132,8 +134,8 @@ export class SeenCluster {
   }
 
   /**
-   * Whether this node tells of a group or transactional id: clients that want to know of all ask each broker, and put the
-   * answers together.
+   * Whether this node lists a group or transactional id. To list all, clients query every broker and merge the
+   * responses.
    */
   tellsOf(topic: string, id: string): boolean {
     const { brokers, partitionsOf, leaderOf } = this.metadata;
@@ -148,13 +150,13 @@ export class SeenCluster {
     return this.hasBrokers ? brokerId === this.own.id : this.#isChosenFor(`${brokerId}`);
   }
 
-  /** A client that asks a gateway which leaves still counts it among the brokers. */
+  /** A client that queries a leaving gateway still counts it among the brokers. */
   #isChosenFor(name: string): boolean {
     const { nodes, own } = this;
     return chosenFor(name, [...nodes, own])?.id === own.id;
   }
 
-  /** For a client that has asked the wrong broker (KIP-951); undefined: nothing better is known here. */
+  /** The leader hint for a client that contacted the wrong broker (KIP-951); undefined if this node knows no better. */
   newLeader(topic: string, partition: number): { readonly node: KafkaNode; readonly epoch: number } | undefined {
     const { brokers, leaderOf } = this.metadata;
     const leader = leaderOf(topic, partition);

@@ -8,7 +8,7 @@ import { operationsOf } from './group-administration.js';
 import type { KEYS } from './messages/table.js';
 
 const ASSIGNOR = 'simple';
-/** A record to begin with that there is not: the group forgets the partition. */
+/** A start offset that refers to no record. The group forgets the partition. */
 const FORGET = -1;
 
 export const describeShareGroups: Answer<typeof KEYS.shareGroupDescribe> = async (ports, asked) => {
@@ -18,7 +18,7 @@ export const describeShareGroups: Answer<typeof KEYS.shareGroupDescribe> = async
     channel,
     groups.flatMap(({ members }) => members.flatMap((member) => member.topics)),
   );
-  // All that a topic has: the group's coordinator gives out records, and makes no assignments that could have epochs.
+  // Lists all partitions of each topic. The coordinator distributes records, so there are no assignments or epochs.
   const placesOf = (names: readonly string[]) =>
     names.map((topicName) => {
       const { topicId, partitions = [] } = topics.get(topicName) ?? {};

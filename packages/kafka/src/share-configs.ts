@@ -9,11 +9,11 @@ import type { Channel } from '@barnabas/rpc';
 interface ShareKey {
   readonly field: keyof v1.ShareGroupSettings;
   readonly isText?: boolean;
-  /** By number, from 1. */
+  /** The names of the enum values, starting at 1. */
   readonly names?: readonly string[];
 }
 
-/** Kafka's keys, and those of Barnabas for what Kafka does not have. */
+/** Kafka's keys, plus Barnabas keys for settings that Kafka lacks. */
 const KEYS: ReadonlyMap<string, ShareKey> = new Map([
   ['share.delivery.count.limit', { field: 'deliveryCountLimit' }],
   ['share.record.lock.duration.ms', { field: 'recordLockDurationMs' }],
@@ -28,7 +28,7 @@ const KEYS: ReadonlyMap<string, ShareKey> = new Map([
 
 export const isShareKey = (key: string): boolean => KEYS.has(key);
 
-/** What is in force for a share group, by key; nothing where there is none. */
+/** A share group's effective configuration, by key; empty if the group does not exist. */
 export async function shareSettingsOf(
   channel: Channel,
   groupId: string,
@@ -41,15 +41,15 @@ export async function shareSettingsOf(
   });
 }
 
-/** Undefined: these settings leave it open. */
+/** Undefined if these settings do not set the key. */
 function textOf(settings: v1.ShareGroupSettings, { field, names }: ShareKey): string | undefined {
   const value = field === 'autoOffsetReset' ? shareResetOf(settings) : settings[field];
-  // Of a pause 0 is a value.
+  // For the backoff, 0 is a valid value.
   const isSet = field === 'retryBackoffMs' ? value !== undefined : Boolean(value);
   return isSet ? (names?.[Number(value) - 1] ?? String(value)) : undefined;
 }
 
-/** Throws INVALID_CONFIG for a value that is none. */
+/** Throws INVALID_CONFIG for an invalid value. */
 export async function alterShareSettings(
   channel: Channel,
   groupId: string,

@@ -20,9 +20,9 @@ type Heartbeat = Requests[typeof KEYS.shareGroupHeartbeat];
 interface Member {
   epoch: number;
   topics: readonly string[];
-  /** As it was told. */
+  /** The assignment last sent to the member. */
   assignment: string;
-  /** Why it cannot consume: clients take errors for final in a heartbeat alone. */
+  /** Why the member cannot consume. Clients treat errors as fatal only in a heartbeat response. */
   failure: BarnabasError | undefined;
   seenAtMs: number;
 }
@@ -54,7 +54,7 @@ export const shareHeartbeat: Answer<typeof KEYS.shareGroupHeartbeat, ShareMember
 
 export class ShareMembers {
   readonly #members = new Map<string, Member>();
-  /** Of all connections (share-sessions.ts). */
+  /** The share sessions of all connections (share-sessions.ts). */
   readonly sessions = new Map<string, ShareSession>();
 
   constructor(
@@ -85,13 +85,15 @@ export class ShareMembers {
     }
   }
 
-  /** Its next heartbeat is refused with this. */
+  /** Makes the member's next heartbeat fail with this error. */
   fail(groupId: string, memberId: string, error: BarnabasError): void {
     const member = this.#members.get(idOf(groupId, memberId));
     if (member !== undefined) member.failure = error;
   }
 
-  /** Throws UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH, after which clients join again, and what keeps it from consuming. */
+  /**
+   * Throws UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, after which clients rejoin, or the error that prevents consuming.
+   */
   #beating(id: string, epoch: number, topics: readonly string[] | null): Member {
     const now = this.clock.monotonic();
     for (const [other, { seenAtMs }] of this.#members) {
@@ -103,7 +105,7 @@ export class ShareMembers {
     }
     const member = this.#members.get(id);
     if (member === undefined) throw new BarnabasError('UNKNOWN_MEMBER_ID', 'the member is not known here: join again');
-    // The answer that brought the last one may have been lost.
+    // The response with the latest epoch may have been lost.
     if (epoch !== member.epoch && epoch !== member.epoch - 1) {
       throw new BarnabasError(
         'FENCED_MEMBER_EPOCH',
@@ -111,7 +113,7 @@ export class ShareMembers {
       );
     }
     if (member.failure !== undefined) throw member.failure;
-    // What was told may have been lost with its answer.
+    // The assignment may have been lost with that response.
     if (epoch !== member.epoch) member.assignment = '';
     if (topics !== null) member.topics = topics;
     member.seenAtMs = now;
@@ -119,7 +121,7 @@ export class ShareMembers {
   }
 }
 
-/** Topics that are not there are none of it yet. Throws TOPIC_AUTHORIZATION_FAILED. */
+/** Topics that do not exist yet are omitted. Throws TOPIC_AUTHORIZATION_FAILED. */
 async function assignedTo(topics: readonly string[], channel: Channel): Promise<readonly Assigned[]> {
   if (topics.length === 0) return [];
   const client = channel.client(v1.MetadataServiceDefinition);

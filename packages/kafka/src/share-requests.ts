@@ -6,12 +6,12 @@ import type { Requests } from './messages/types.js';
 export interface AcknowledgedPartition {
   readonly topicId: string;
   readonly partition: number;
-  /** By what became of the records. */
+  /** The offsets, by acknowledgement type. */
   readonly offsets: ReadonlyMap<v1.AcknowledgeType, number[]>;
 }
 
 const { AcknowledgeType } = v1;
-/** Kafka's numbers. A gap, 0, is an offset without a record: nothing is to be done with it any more. */
+/** Indexed by Kafka's codes. Code 0, a gap, is an offset without a record, which needs no further processing. */
 const TYPES: readonly v1.AcknowledgeType[] = [
   AcknowledgeType.ACCEPT,
   AcknowledgeType.ACCEPT,
@@ -19,7 +19,7 @@ const TYPES: readonly v1.AcknowledgeType[] = [
   AcknowledgeType.REJECT,
   AcknowledgeType.RENEW,
 ];
-/** A consumer has no more unacknowledged. */
+/** A consumer never has more unacknowledged records than this. */
 const MAX_OFFSETS = 10_000;
 
 type Topics = Requests[typeof KEYS.shareFetch]['topics'];

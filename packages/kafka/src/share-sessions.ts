@@ -29,7 +29,7 @@ export interface ShareSessionPorts extends Omit<SharePorts, 'shares'> {
   readonly channel: Channel;
   readonly principal: string;
   readonly members: ShareMembers;
-  /** Undefined: this node knows no such topic. */
+  /** Undefined if this node does not know the topic. */
   readonly topicName: (topicId: string) => string | undefined;
 }
 
@@ -47,25 +47,25 @@ interface Settled extends Failure {
 
 const [OPENING, CLOSING] = [0, -1];
 const MAX_EPOCH = 2 ** 31 - 1;
-/** Of a partition whose leader is where it was. */
+/** The leader fields of a partition whose leader has not changed. */
 const SAME_LEADER = { leaderId: -1, leaderEpoch: -1 };
-/** What a consumer may have unacknowledged. */
+/** The maximum number of unacknowledged records per consumer. */
 const MAX_RECORDS = 10_000;
-/** For a coordinator that moves. */
+/** Long enough for a coordinator to move. */
 const SETTLE_MS = 15_000;
 const RETRY_MS = 200;
 const NO_FAILURE: Failure = { code: 0, message: null };
-/** Kafka's errors of sessions, which only its clients have. */
+/** Session errors that exist only for Kafka clients. */
 const SHARE_SESSION_NOT_FOUND = { code: 122, message: 'the session is not known here: begin another' };
 const INVALID_SHARE_SESSION_EPOCH = { code: 123, message: 'the session is at another epoch: begin another' };
 
 export class ShareSessions {
-  /** Those that this connection has begun: others may acknowledge in them. */
+  /** The sessions that this connection opened. Other connections may acknowledge in them. */
   readonly #own = new Set<Session>();
 
   constructor(private readonly ports: ShareSessionPorts) {}
 
-  /** The connection is closed. */
+  /** Called when the connection closes. */
   close(): void {
     const { sessions } = this.ports.members;
     for (const session of this.#own) {
@@ -88,7 +88,7 @@ export class ShareSessions {
       if (isRenewAck || maxRecords <= 0) return;
       const stream = this.#streamOf(open);
       records = (await stream?.take(Math.min(maxRecords, MAX_RECORDS), maxBytes, maxWaitMs)) ?? [];
-      // Who is answered at once asks again at once.
+      // Wait, because a client that gets an immediate response polls again immediately.
       if (stream === undefined) await this.#pause(maxWaitMs);
       else if (stream.failure !== undefined) throw stream.failure;
     });
@@ -169,12 +169,12 @@ export class ShareSessions {
     this.#own.delete(session);
   }
 
-  /** Nobody comes into the session of another user. */
+  /** Keeps users from accessing each other's sessions. */
   #idOf({ groupId, memberId }: Pick<Session, 'groupId' | 'memberId'>): string {
     return `${this.ports.principal}\n${groupId}\n${memberId}`;
   }
 
-  /** Tells what has failed for the whole request. */
+  /** Reports a failure of the whole request. */
   async #tried(session: Session | Failure, work: (session: Session) => Promise<void>): Promise<Failure> {
     if (!('topics' in session)) return session;
     try {
@@ -182,7 +182,7 @@ export class ShareSessions {
       return NO_FAILURE;
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      // Clients ask again at once, whatever they hear.
+      // Clients retry immediately after any response.
       await this.#pause(RETRY_MS);
       if (error.retriable) return NO_FAILURE;
       this.ports.members.fail(session.groupId, session.memberId, error);
@@ -190,7 +190,7 @@ export class ShareSessions {
     }
   }
 
-  /** The session has these partitions too, and those not any more. */
+  /** Adds partitions to the session, and removes others. */
   async #change(
     session: Session,
     added: Requests[typeof KEYS.shareFetch]['topics'],
@@ -223,7 +223,7 @@ export class ShareSessions {
     }
   }
 
-  /** Undefined where the session has no topics. */
+  /** Undefined if the session has no topics. */
   #streamOf(session: Session): ShareStream | undefined {
     const { clock, timers } = this.ports;
     this.#forgetDeleted(session);
@@ -238,7 +238,7 @@ export class ShareSessions {
     return session.stream;
   }
 
-  /** Partitions without acknowledgements have no answer. */
+  /** Partitions without acknowledgements are omitted from the response. */
   #settle(session: Session, asked: readonly AcknowledgedPartition[]): Promise<Settled[]> {
     this.#forgetDeleted(session);
     const some = asked.filter(({ offsets }) => offsets.size > 0);
@@ -255,13 +255,13 @@ export class ShareSessions {
     );
   }
 
-  /** A coordinator that has moved accepts what is done with, and has given all else to others. */
+  /** A coordinator that has moved accepts completed records, and has released all others to other consumers. */
   async #acknowledged(session: Session, asked: Parameters<ShareStream['acknowledge']>[0]): Promise<Failure> {
     const { clock } = this.ports;
     const endMs = clock.monotonic() + SETTLE_MS;
     for (;;) {
       try {
-        // What a stream has given out goes back to it, though the session has lost a topic since.
+        // Acknowledge records on the stream that delivered them, even if the session has since lost a topic.
         const stream =
           session.stream?.failure === undefined ? (session.stream ?? this.#streamOf(session)) : this.#streamOf(session);
         await stream?.started();

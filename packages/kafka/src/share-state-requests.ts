@@ -20,9 +20,9 @@ interface StateRequest<P> {
   readonly topics: readonly { readonly topicId: string; readonly partitions: readonly P[] }[];
 }
 
-/** The start offset in a partition in which the group has not begun. */
+/** The start offset of a partition that the group has not started to consume. */
 const NOT_BEGUN = -1;
-/** That one request writes for a partition: ten times what a coordinator keeps track of. */
+/** The limit on offsets that one request writes per partition: ten times what a coordinator tracks. */
 const MAX_OFFSETS = 1_000_000;
 
 export const readShareState: Answer<typeof KEYS.readShareGroupState> = (ports, request) =>
@@ -55,7 +55,7 @@ export const writeShareState: Answer<typeof KEYS.writeShareGroupState> = (ports,
     return write({ ...state, startOffset, pages: withBatches(state.pages, checked(asked.stateBatches)) });
   });
 
-/** Answers for one partition after the other; what `answer` throws is that partition's error. */
+/** Handles the partitions sequentially. An error that `answer` throws becomes that partition's error. */
 async function forEachPartition<P extends { readonly partition: number }, R extends object>(
   { channel, cluster, permits }: AdministrationPorts,
   { groupId, topics }: StateRequest<P>,

@@ -15,7 +15,7 @@ export interface SharePorts {
   readonly timers: Timers;
 }
 
-/** A record, and until when it is this consumer's, monotonic. */
+/** A record, and the monotonic time at which this consumer's lock on it expires. */
 export interface HeldRecord {
   readonly record: v1.ConsumedRecord;
   readonly deliveryCount: number;
@@ -32,26 +32,26 @@ export interface Acknowledged {
 export interface SessionTopic {
   readonly name: string;
   readonly partitions: Set<number>;
-  /** This node has known it: once it does not, the topic is deleted. */
+  /** This node has seen the topic, so if it disappears from the metadata, it was deleted. */
   isKnown: boolean;
 }
 
-/** What a consumer has open at this node. */
+/** A consumer's session on this node. */
 export interface ShareSession {
   readonly groupId: string;
   readonly memberId: string;
-  /** Of the connection that has begun it. */
+  /** The channel of the connection that opened the session. */
   readonly channel: Channel;
-  /** Of the next request. */
+  /** The expected epoch of the next request. */
   epoch: number;
-  /** By id: the names of topics, and their partitions in the session. */
+  /** The name and the session's partitions of each topic, by topic id. */
   readonly topics: Map<string, SessionTopic>;
   stream: ShareStream | undefined;
 }
 
-/** Records of several partitions come in messages one after the other. */
+/** Records of different partitions arrive in consecutive messages. */
 const GATHER_MS = 2;
-/** A record is not given to a client that has less than this part of its time left. */
+/** A record is not delivered if less than this fraction of its lock duration remains. */
 const LEAST_LOCK_SHARE = 0.5;
 const KEY_OVERHEAD_BYTES = 32;
 
@@ -60,12 +60,12 @@ export class ShareStream {
   readonly #held: HeldRecord[] = [];
   readonly #open = new Map<number, (outcome: v1.ShareAcknowledged | BarnabasError) => void>();
   #correlation = 0;
-  /** What the next demand is to tell. */
+  /** The partitions to send with the next demand. */
   #wanted: v1.TopicPartitions[] = [];
   #lockMs = 0;
   #isStarted = false;
   #failure: BarnabasError | undefined;
-  /** For those that wait, of which there are several where a client acknowledges several partitions. */
+  /** Wakes the waiters. There are several when a client acknowledges several partitions. */
   #waiting: (() => void)[] = [];
 
   constructor(
@@ -83,27 +83,29 @@ export class ShareStream {
     this.#stream.write({ request: { $case: 'start', start } });
   }
 
-  /** Why it is over. */
+  /** Why the stream ended. */
   get failure(): BarnabasError | undefined {
     return this.#failure;
   }
 
-  /** How long a client may take for a record, in milliseconds; 0 until the coordinator has taken the consumer in. */
+  /** The record lock duration in milliseconds; 0 until the coordinator has accepted the consumer. */
   get lockMs(): number {
     return this.#lockMs;
   }
 
-  /** Resolves when it is taken in, or over. */
+  /** Resolves when the consumer is accepted, or the stream ends. */
   async started(): Promise<void> {
     while (!this.#isStarted && this.#failure === undefined) await this.#next();
   }
 
-  /** Only records of these partitions come from now on. */
+  /** Restricts further deliveries to these partitions. */
   want(partitions: v1.TopicPartitions[]): void {
     this.#wanted = partitions;
   }
 
-  /** At most so many, once there are some or the time is over. The first counts whatever its size. */
+  /**
+   * Returns up to `maxRecords` once any are available or the wait expires. The first is returned regardless of size.
+   */
   async take(maxRecords: number, maxBytes: number, maxWaitMs: number): Promise<readonly HeldRecord[]> {
     await this.started();
     if (!this.#hasRecords() && maxWaitMs > 0 && this.#failure === undefined) {
@@ -129,7 +131,7 @@ export class ShareStream {
     return this.#held.splice(0, count);
   }
 
-  /** Resolves with the offsets that are not this consumer's any more. Rejects where the stream has ended before the answer. */
+  /** Resolves with the offsets that this consumer no longer holds. Rejects if the stream ends before the response. */
   async acknowledge({ topic, partition, offsets, type }: Acknowledged): Promise<readonly number[]> {
     if (this.#failure !== undefined) throw this.#failure;
     const correlationId = ++this.#correlation;
@@ -145,19 +147,19 @@ export class ShareStream {
     return refusedOffsets;
   }
 
-  /** In good order: what is not acknowledged is given to others, and that counts as no delivery. */
+  /** Ends the stream cleanly. Unacknowledged records are released, and do not count as delivered. */
   end(): void {
     this.#stream.end();
   }
 
-  /** The client is gone: perhaps because of a record that it had. */
+  /** The client has disconnected, possibly because of a record that it held. */
   cancel(): void {
     this.#stream.cancel();
   }
 
   #hasRecords(): boolean {
     const least = this.ports.clock.monotonic() + this.#lockMs * LEAST_LOCK_SHARE;
-    // Others get them when their lock has ended.
+    // Other consumers receive these records when their locks expire.
     while (this.#held[0] !== undefined && this.#held[0].lockedUntilMs < least) this.#held.shift();
     return this.#held.length > 0;
   }

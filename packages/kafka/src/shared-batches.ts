@@ -7,7 +7,7 @@ export interface SharedRecord {
   readonly deliveryCount: number;
 }
 
-/** As a partition in ShareFetchResponse has them. */
+/** Encodes the records as the fields of a partition in ShareFetchResponse. */
 export function shared(records: readonly SharedRecord[]) {
   const ascending = [...records].sort((one, other) => one.record.offset - other.record.offset);
   const batches = runs(ascending, isNext).map(toBatch);

@@ -11,18 +11,19 @@ type Groups = ServiceClient<v1.GroupServiceDefinition>;
 
 export interface GroupPlace {
   readonly groupId: string;
-  /** As the coordinator knows it. Administrators leave it empty, and name static members by their instance id. */
+  /** The id at the coordinator. Admin clients leave it empty, and identify static members by instance id. */
   readonly memberId: string;
   readonly instanceId: string;
 }
 
 const [LEAVES, LEAVES_FOR_A_MOMENT] = [-1, -2];
-/** Whichever stream of the member is open. */
+/** Matches whichever stream of the member is open. */
 const ANY_INCARNATION = 2 ** 31 - 1;
 
 /**
- * After a member could not join: lets the one go that has its instance id. `isKnown`: the client was a member before, and
- * another has taken over since. Throws FENCED_INSTANCE_ID for this, and `failure` where it has another reason.
+ * After a failed join, removes the member that holds the instance id. `isKnown` means that the client was a member
+ * before and has since been replaced, in which case this throws FENCED_INSTANCE_ID. Rethrows `failure` if the join
+ * failed for another reason.
  */
 export async function releaseInstance(
   groups: Groups,
@@ -32,7 +33,7 @@ export async function releaseInstance(
 ): Promise<void> {
   const why = failure instanceof BarnabasError ? failure.errorName : undefined;
   if (why === 'INVALID_REQUEST' && isKnown) {
-    // A gateway that knew no static members let it join as another kind: it begins anew.
+    // A gateway without static member support let it join as another kind of member, so it starts over.
     await leave(groups, joining.groupId, joining.memberId, LEAVES);
     throw new BarnabasError('UNKNOWN_MEMBER_ID', 'join as a new member');
   }
@@ -44,14 +45,14 @@ export async function releaseInstance(
     );
   }
   const holder = await memberAt(groups, { ...joining, memberId: '' });
-  // It has ended meanwhile.
+  // The holder has left in the meantime.
   if (holder === undefined) return;
   await leave(groups, joining.groupId, holder, LEAVES_FOR_A_MOMENT);
 }
 
 /**
- * Administrators name members of any kind. One to whom the coordinator assigns, and that has not joined here, leaves by its
- * heartbeat. Throws `failure` where there is none.
+ * Admin clients can remove members of any kind. A member with server-side assignment that has not joined here is
+ * removed with a heartbeat on its behalf. Throws `failure` if there is no such member.
  */
 export async function removeAssigned(groups: Groups, leaver: GroupPlace, failure: unknown): Promise<void> {
   if (!(failure instanceof BarnabasError) || failure.errorName !== 'UNKNOWN_MEMBER_ID') throw failure;
@@ -60,7 +61,7 @@ export async function removeAssigned(groups: Groups, leaver: GroupPlace, failure
   await leave(groups, leaver.groupId, memberId, LEAVES);
 }
 
-/** The id of a member to whom the coordinator assigns. */
+/** The id of a member with server-side assignment. */
 async function memberAt(groups: Groups, { groupId, memberId, instanceId }: GroupPlace): Promise<string | undefined> {
   const [group] = (await groups.describeGroups({ groupIds: [groupId] })).groups;
   if (group?.protocolType !== '') return undefined;

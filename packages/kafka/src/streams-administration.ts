@@ -16,7 +16,7 @@ const internal = (topics: readonly v1.StreamsInternalTopic[]) =>
   topics.map(({ configs, ...topic }) => ({ ...topic, topicConfigs: pairs(configs) }));
 
 const ASSIGNOR = 'sticky';
-/** Of the description of a topology. */
+/** The status codes of a topology description. */
 const [NOT_REQUESTED, NOT_STORED] = [0, 1];
 const NO_TASKS = v1.StreamsTasks.create();
 
@@ -63,6 +63,6 @@ export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = a
   };
 };
 
-/** As a broker of Kafka answers that has no plug-in for descriptions (KIP-1331). Heartbeats ask no member for one. */
+/** Responds like a Kafka broker without a description plugin (KIP-1331). Heartbeats never request a description. */
 export const updateTopologyDescription: Answer<typeof KEYS.streamsGroupTopologyDescriptionUpdate> = async () =>
   told({ code: v1.ErrorCode.UNSUPPORTED_VERSION, message: 'brokers keep no descriptions of topologies: send none' });

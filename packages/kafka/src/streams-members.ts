@@ -30,14 +30,14 @@ type Told = Given<Responses[typeof KEYS.streamsGroupHeartbeat]>;
 export const streamsHeartbeat: Answer<typeof KEYS.streamsGroupHeartbeat, StreamsPorts> = (ports, request) =>
   ports.streamsMembers.heartbeat(ports, request);
 
-/** Shorter than a client waits for its answer. */
+/** Shorter than the client's request timeout. */
 const TIMEOUT_MS = 10_000;
 const JOINING = 0;
-/** Kafka's numbers of statuses begin with 0. */
+/** Kafka's status codes start at 0. */
 const FIRST_STATUS = v1.StreamsStatusCode.STALE_TOPOLOGY;
 
 export class StreamsMembers {
-  /** By member, the version of the assignment that its client was told last. */
+  /** For each member, the assignment version last sent to its client. */
   readonly #told = new Map<string, number>();
 
   async heartbeat(ports: ClientFacts, beat: Heartbeat): Promise<Told> {
@@ -50,7 +50,7 @@ export class StreamsMembers {
       const answer = await groups.streamsGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
       if (answer.error !== undefined) throw errorFromProto(answer.error);
       const { assignment, assignmentVersion: version } = answer;
-      // Who says all that it has may have missed an answer.
+      // A client that reports all its tasks may have missed a response.
       const hasOthers = activeTasks !== null && !isSame(request.owned, assignment);
       const isNews = memberEpoch === JOINING || hasOthers || version !== this.#told.get(id);
       if (answer.memberEpoch < JOINING) this.#told.delete(id);
@@ -73,7 +73,7 @@ export class StreamsMembers {
     } catch (error) {
       this.#told.delete(id);
       const known = ofHeartbeat(error);
-      // A member with an epoch of before is only fenced where it has missed more than an answer, as its tasks show.
+      // Fence a member with a stale epoch only if its tasks show that it missed more than one response.
       const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && activeTasks === null;
       return { ...told(numbered(mayHaveMissed ? passing(known) : known)), memberId, memberEpoch, status: null };
     }
@@ -125,7 +125,7 @@ function toTopology({ epoch, subtopologies }: NonNullable<Heartbeat['topology']>
       const internal = (all: (typeof topics)['stateChangelogTopics']): v1.StreamsInternalTopic[] =>
         all.map(({ name, partitions, replicationFactor, topicConfigs }) => {
           const configs = Object.fromEntries(topicConfigs.map(({ key, value }) => [key, value]));
-          // -1: as many as the cluster gives by itself.
+          // -1 means the cluster's default.
           return { name, partitions, replicationFactor: Math.max(0, replicationFactor), configs };
         });
       const { sourceTopics, repartitionSourceTopics } = topics;
@@ -135,7 +135,7 @@ function toTopology({ epoch, subtopologies }: NonNullable<Heartbeat['topology']>
         repartitionSinkTopics: [...topics.repartitionSinkTopics],
         repartitionSourceTopics: internal(repartitionSourceTopics),
         stateChangelogTopics: internal(topics.stateChangelogTopics),
-        // By their places in the lists.
+        // Topics are given as indexes into the lists.
         copartitionGroups: copartitionGroups.map((group) => ({
           topics: [
             ...group.sourceTopics.map((at) => sourceTopics[at] ?? ''),
@@ -158,7 +158,7 @@ function isSame(one: v1.StreamsTasks | undefined, other: v1.StreamsTasks | undef
   return roles.every((role) => textOf(one?.[role] ?? []) === textOf(other?.[role] ?? []));
 }
 
-/** As Kafka's answers have them. */
+/** The tasks in the form of Kafka's responses. */
 export const tasksOf = ({ active, standby, warmup }: v1.StreamsTasks) => ({
   activeTasks: active,
   standbyTasks: standby,
@@ -174,7 +174,7 @@ const toPlaces = ({ endpoint, active, standby }: v1.StreamsEndpointPartitions) =
   return { userEndpoint: endpoint, activePartitions: active, standbyPartitions: standby };
 };
 
-/** Why some are not there still. The members of a group all ask for them, and the first makes them. */
+/** Returns why any topics are still missing. All members of a group request them, and the first creates them. */
 async function makeTopics(channel: Channel, topics: readonly v1.StreamsInternalTopic[]): Promise<string | undefined> {
   if (topics.length === 0) return undefined;
   const wanted = topics.map(({ name, partitions, replicationFactor, configs }) =>

@@ -9,14 +9,14 @@ import { numbered } from './apis.js';
 import type { AdministrationPorts } from './apis.js';
 import type { KEYS } from './messages/table.js';
 
-/** What names of metrics begin with there, and not here. */
+/** The prefix of metric names in Kafka, which Barnabas omits. */
 const PREFIX = 'org.apache.kafka.';
 const ALL = '*';
 const MAX_BYTES = 1024 * 1024;
-/** The first by name. */
+/** Only this many metrics are kept, in name order. */
 const MAX_METRICS = 100;
 const NO_COMPRESSION = 0;
-/** Errors that only Kafka's clients have. */
+/** Errors that exist only for Kafka clients. */
 const [UNKNOWN_SUBSCRIPTION_ID, TELEMETRY_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE] = [117, 118, 76];
 
 export const getTelemetrySubscriptions: Answer<typeof KEYS.getTelemetrySubscriptions> = async (ports, request) => {
@@ -43,7 +43,7 @@ export const pushTelemetry: Answer<typeof KEYS.pushTelemetry> = async (ports, re
       .sort((one, other) => (one.name < other.name ? -1 : 1))
       .slice(0, MAX_METRICS);
     const found = await push(ports, { clientInstanceId, metrics, terminating });
-    // The client asks for what is wanted now.
+    // After this error, the client fetches the current subscription.
     const isOther = found.code === 0 && !terminating && subscriptionOf(found) !== subscriptionId;
     return { errorCode: isOther ? UNKNOWN_SUBSCRIPTION_ID : found.code };
   } catch (error) {
@@ -71,6 +71,6 @@ async function push(
     );
 }
 
-/** The same for what is the same. */
+/** Equal subscriptions get the same id. */
 const subscriptionOf = ({ pushIntervalMs, requestedMetrics }: v1.PushTelemetryResponse): number =>
   crc32c(Buffer.from(JSON.stringify([pushIntervalMs, requestedMetrics]))) >>> 1;

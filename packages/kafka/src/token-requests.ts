@@ -23,7 +23,7 @@ function principalOf(text: string): Principal {
   return { principalType: text.slice(0, Math.max(0, colon)), principalName: text.slice(colon + 1) };
 }
 
-/** As the answers to "create" and "describe" both have it. */
+/** The token fields that the create and describe responses share. */
 function shown({ owner, requester, tokenId }: v1.DelegationToken) {
   const { principalType, principalName } = principalOf(requester);
   const requested = { tokenRequesterPrincipalType: principalType, tokenRequesterPrincipalName: principalName };
@@ -41,7 +41,7 @@ export const createToken: Answer<typeof KEYS.createDelegationToken> = async (por
   return { ...shown(token), issueTimestampMs, expiryTimestampMs, maxTimestampMs, hmac: Buffer.from(hmac, 'base64') };
 };
 
-/** A token is named by its HMAC, and -1 stands for what the cluster does without a time. */
+/** A token is identified by its HMAC. A period of -1 selects the cluster's default. */
 export const renewToken: Answer<typeof KEYS.renewDelegationToken> = async (ports, { hmac, renewPeriodMs }) => {
   const asked = { tokenId: delegationTokenId(hmac.toString('base64')), renewPeriodMs: Math.max(0, renewPeriodMs) };
   return ending(await tokensOf(ports).renewDelegationToken(asked).catch(numbered));
@@ -58,7 +58,7 @@ const ending = (changed: { readonly code: number } | { readonly expiryTimestampM
 
 export const describeTokens: Answer<typeof KEYS.describeDelegationToken> = async (ports, { owners }) => {
   const tokens = tokensOf(ports);
-  // The tokens of all owners, or the caller's own where it may not see the others.
+  // The tokens of all owners, or only the caller's if it is not authorized to see the others.
   const found = await tokens
     .describeDelegationTokens({ all: true })
     .catch(() => tokens.describeDelegationTokens({ all: false }))

@@ -13,7 +13,7 @@ import type { Requests } from './messages/types.js';
 
 const { ErrorCode } = v1;
 
-/** Where one node stands for all brokers, these have other ids than the one that clients see. */
+/** When one node represents all brokers, their real ids differ from the one that clients see. */
 export const BY_HAND = {
   code: ErrorCode.INVALID_REPLICA_ASSIGNMENT,
   message: 'replicas are placed by barnabas topics and reassign',
@@ -22,19 +22,19 @@ export const BY_HAND = {
 /** From these versions on clients know THROTTLING_QUOTA_EXCEEDED, and wait for the throttle time. */
 const KNOWS_QUOTA = { createTopics: 6, deleteTopics: 5, createPartitions: 3 } as const;
 
-/** What others take for an error that passes. */
+/** Older clients get an error that they treat as retriable instead. */
 function within(version: number, knowsQuota: number, error: v1.Error | undefined): v1.Error | undefined {
   if (error?.code !== ErrorCode.THROTTLING_QUOTA_EXCEEDED || version >= knowsQuota) return error;
   return { ...error, code: ErrorCode.REQUEST_TIMED_OUT };
 }
 
-/** From this version on the answer tells of topics what they are like. */
+/** From this version on, the response describes the created topics. */
 const WITH_TOPICS = 5;
 
-/** For a count that the cluster chooses. */
+/** A count for which the cluster's default applies. */
 const DEFAULT = -1;
 
-/** What controllers cannot refuse, since their request has no way to say it. */
+/** Detects errors that the controller cannot, because its request cannot express them. */
 function faultOf(
   { assignments, configs }: Requests[typeof KEYS.createTopics]['topics'][number],
   hasBrokers: boolean,
@@ -82,7 +82,7 @@ export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { to
         const about = { name, topicId, ...DONE, numPartitions, replicationFactor };
         if (version < WITH_TOPICS) return about;
         if (!validateOnly) return { ...about, ...(await configsOf(ports, name)) };
-        // There is no topic of which the others could be told.
+        // The topic does not exist, so its other keys cannot be reported.
         const asked = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
         return { ...about, configs: asked };
       }),
@@ -98,7 +98,7 @@ async function configsOf(ports: AdministrationPorts, name: string) {
   return { configs: settings.map(configOf) };
 }
 
-/** Until version 5 topics are named, then some may be known by their ids alone. */
+/** Up to version 5, topics are identified by name. Later versions may identify them by id only. */
 export const deleteTopics: Answer<typeof KEYS.deleteTopics> = async (
   { channel, version },
   { topicNames, topics, timeoutMs },

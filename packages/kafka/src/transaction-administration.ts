@@ -96,7 +96,7 @@ export const describeProducers: Answer<typeof KEYS.describeProducers> = async ({
   };
 };
 
-/** kafka-transactions ends a transaction that hangs in a partition so. Only coordinators commit. */
+/** kafka-transactions uses this to abort a hanging transaction in a partition. Only coordinators may commit. */
 export const abortHanging: Answer<typeof KEYS.writeTxnMarkers> = async ({ channel }, { markers }) => {
   const client = channel.client(v1.TransactionServiceDefinition);
   const abort = async (topic: string, partition: number, producerId: number): Promise<number> => {

@@ -22,13 +22,13 @@ export interface TransactionPorts {
 const { ErrorCode } = v1;
 const serviceOf = ({ channel }: TransactionPorts) => channel.client(v1.TransactionServiceDefinition);
 
-/** From these versions on clients know PRODUCER_FENCED. Older ones end after INVALID_PRODUCER_EPOCH. */
+/** From these versions on, clients know PRODUCER_FENCED. Older ones treat INVALID_PRODUCER_EPOCH as fatal. */
 const KNOWS_FENCED = { initProducerId: 4, addPartitions: 2, addOffsets: 2, endTxn: 2 } as const;
-/** AddPartitionsToTxn: from this version on it asks for several transactions. */
+/** AddPartitionsToTxn: from this version on, a request can contain several transactions. */
 const WITH_TRANSACTIONS = 4;
 /** TxnOffsetCommit: from this version on a client knows the epoch of its transaction. */
 const WITH_TRUE_EPOCH = 5;
-/** TxnOffsetCommit: until this version clients do not know COORDINATOR_LOAD_IN_PROGRESS. */
+/** TxnOffsetCommit: before this version, clients do not know COORDINATOR_LOAD_IN_PROGRESS. */
 const KNOWS_LOADING = 2;
 
 const fencedIn = (version: number, knowsFenced: number, code: number): number =>
@@ -39,27 +39,27 @@ export const initProducerId: Answer<typeof KEYS.initProducerId, TransactionPorts
   const { channel, transactions, version } = ports;
   try {
     if (transactionalId === null) return await channel.client(v1.LogServiceDefinition).initProducerId({});
-    // One that goes on after an error says who it is, and is fenced where another has begun.
+    // A producer that recovers from an error sends its current id, and is fenced if another producer has started.
     const before = producerId < 0 ? undefined : transactions.get(transactionalId, producerId, producerEpoch);
     const begun = await transactions.init(serviceOf(ports), transactionalId, transactionTimeoutMs, before);
     return { producerId: begun.clientId, producerEpoch: begun.clientEpoch };
   } catch (error) {
     const { code } = numbered(error);
-    // One that goes on has begun before: another has the id now.
+    // A recovering producer was initialized before, so another producer now holds the id.
     const isReplaced = code === ErrorCode.INVALID_PRODUCER_ID_MAPPING;
     const errorCode = fencedIn(version, KNOWS_FENCED.initProducerId, isReplaced ? ErrorCode.PRODUCER_FENCED : code);
     return { errorCode, producerId: -1, producerEpoch: -1 };
   }
 };
 
-/** 0: the producer may write. */
+/** Returns 0 if the producer may write, and otherwise the error code. */
 async function refusalOf(ports: TransactionPorts, producer: ClaimedProducer, knowsFenced: number): Promise<number> {
   return fencedIn(ports.version, knowsFenced, await coded(() => ports.transactions.check(serviceOf(ports), producer)));
 }
 
 /**
- * Partitions join with their first batch: only the producer is checked. Kafka's brokers ask for several transactions at once,
- * clients for one.
+ * Only validates the producer, because a partition is added with its first batch. Kafka brokers send several
+ * transactions per request, and clients send one.
  */
 export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPorts> = async (ports, request) => {
   const added = async (producer: ClaimedProducer, topics: typeof request.v3AndBelowTopics) => {
@@ -80,7 +80,7 @@ export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPo
   return { resultsByTopicV3AndBelow: await added({ transactionalId, producerId, producerEpoch }, topics) };
 };
 
-/** Groups join with their first offsets: only the producer is checked. */
+/** Only validates the producer, because a group is added with its first offsets. */
 export const addOffsets: Answer<typeof KEYS.addOffsetsToTxn, TransactionPorts> = async (ports, request) => {
   return { errorCode: await refusalOf(ports, request, KNOWS_FENCED.addOffsets) };
 };
@@ -97,7 +97,7 @@ export const endTransaction: Answer<typeof KEYS.endTxn, TransactionPorts> = asyn
     return { producerId: next.clientId, producerEpoch: next.clientEpoch };
   } catch (error) {
     const { code } = numbered(error);
-    // Where a transaction takes too long, Kafka fences its producer: clients go on after that as another one.
+    // Kafka fences the producer of a transaction that times out. Clients then continue as a new producer.
     const isAborted = commit && code === ErrorCode.INVALID_TXN_STATE;
     return { errorCode: fencedIn(version, KNOWS_FENCED.endTxn, isAborted ? ErrorCode.PRODUCER_FENCED : code) };
   }
@@ -116,7 +116,7 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
     const { producerId, epoch } = transactions.get(transactionalId, request.producerId, request.producerEpoch);
     const asked = { groupId, memberId, generation, instanceId: request.groupInstanceId ?? '' };
     const member = committerOf(members, asked);
-    // What is wrong with the transaction is said of all offsets together, or of each.
+    // A transaction error is reported either for the whole commit or for each offset.
     const commit = async (id: number, producerEpoch: number): Promise<boolean> => {
       const transaction = { transactionalId, producerId: id, producerEpoch };
       const refusal = await coded(async () => {
@@ -133,7 +133,7 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
   });
   const next = inOrder(codes);
   const told = (code: number): number => {
-    // As the log of a group's offsets refuses a producer of before.
+    // The error with which the offsets log rejects a stale producer.
     if (isStale(code)) return ErrorCode.INVALID_PRODUCER_EPOCH;
     const isLoading = code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && ports.version < KNOWS_LOADING;
     return isLoading ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;

@@ -28,24 +28,24 @@ type Transactions = ServiceClient<v1.TransactionServiceDefinition>;
 
 export interface Producer {
   readonly transactionTimeoutMs: number;
-  /** As its client knows it. */
+  /** The producer identity that the client knows. */
   clientId: number;
   clientEpoch: number;
-  /** Of the transaction that is open, or comes next. */
+  /** The producer identity of the open or next transaction. */
   producerId: number;
   epoch: number;
   /** By partition, the first sequence of the open transaction. */
   readonly firsts: Map<string, number>;
-  /** The client counts from 0 in this transaction, whatever came here first. */
+  /** The client starts this transaction at sequence 0, regardless of which batch arrived here first. */
   countsFromZero: boolean;
-  /** The newest that has brought batches: what is left on an older one is late. */
+  /** The newest connection that has sent batches. Batches still arriving on an older one are stale. */
   connection: number;
-  /** How its last transaction ended here, until it adds something to the next. */
+  /** The outcome of the last transaction that ended here. Cleared when the producer adds to the next one. */
   hasCommitted?: boolean | undefined;
 }
 
 const { ErrorCode, TransactionState } = v1;
-/** What a producer with an earlier epoch is refused with: the last after an abort. */
+/** The errors for a producer with a stale epoch. The last one occurs after an abort. */
 const STALE: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.PRODUCER_FENCED,
@@ -54,12 +54,12 @@ const STALE: ReadonlySet<number> = new Set([
 export const isStale = (errorCode: number): boolean => STALE.has(errorCode);
 
 const SEQUENCES = 2 ** 31;
-/** The longest ago is forgotten; its client begins again. */
+/** Beyond this limit the oldest producer is evicted, and its client starts over. */
 const MAX_PRODUCERS = 10_000;
-/** Kafka's transaction.timeout.ms, for a producer that began elsewhere. */
+/** Kafka's transaction.timeout.ms, for a producer that was initialized on another node. */
 const TIMEOUT_MS = 60_000;
 
-/** A producer as its client names it. */
+/** The producer identity that a client claims. */
 export interface ClaimedProducer {
   readonly transactionalId: string;
   readonly producerId: number;
@@ -67,12 +67,12 @@ export interface ClaimedProducer {
 }
 
 export class KafkaTransactions {
-  /** By transactional id, the last that its coordinator has confirmed. */
+  /** The latest producer that the coordinator has confirmed, by transactional id. */
   readonly #producers = new Map<string, Producer>();
-  /** Of clients that began elsewhere: by all that they say of themselves. */
+  /** Producers that were initialized on another node, keyed by their whole claimed identity. */
   readonly #claims = new Map<string, Producer>();
 
-  /** `before`: the producer goes on after an error. */
+  /** `before` is set when the producer is recovering from an error. */
   async init(
     transactions: Transactions,
     transactionalId: string,
@@ -86,8 +86,8 @@ export class KafkaTransactions {
   }
 
   /**
-   * Throws INVALID_PRODUCER_ID_MAPPING or PRODUCER_FENCED for a producer of before. One that began at another gateway goes
-   * on.
+   * Throws INVALID_PRODUCER_ID_MAPPING or PRODUCER_FENCED for a stale producer. A producer that was initialized on
+   * another gateway is accepted.
    */
   get(transactionalId: string, producerId: number, clientEpoch: number): Producer {
     const known = this.#producers.get(transactionalId);
@@ -101,7 +101,7 @@ export class KafkaTransactions {
       const key = claimKey(transactionalId, producerId, clientEpoch);
       return this.#claims.get(key) ?? keep(this.#claims, key, producer);
     }
-    // It has not heard that its transaction has ended, and asks again.
+    // The client missed the response that ended its transaction, and is retrying.
     if (known.countsFromZero && producerId === known.producerId && clientEpoch === known.epoch - 1) {
       return { ...producer, connection: known.connection };
     }
@@ -109,8 +109,8 @@ export class KafkaTransactions {
   }
 
   /**
-   * Asks the coordinator whether the client's producer has the id still. Throws INVALID_PRODUCER_ID_MAPPING or
-   * PRODUCER_FENCED if not. Where the coordinator cannot tell now, the first batch or offset finds out.
+   * Asks the coordinator whether the producer still holds the transactional id, and throws INVALID_PRODUCER_ID_MAPPING
+   * or PRODUCER_FENCED if not. If the coordinator cannot say now, the first batch or offset commit detects it.
    */
   async check(
     transactions: Pick<Transactions, 'describeTransactions'>,
@@ -131,8 +131,8 @@ export class KafkaTransactions {
   }
 
   /**
-   * The producer with the epoch of its transaction that is open now, or comes next; undefined: it has no other than
-   * `refused`, and is fenced.
+   * Returns the producer with the epoch of its open or next transaction. Undefined if it has no epoch other than that
+   * of `refused`, which means that it is fenced.
    */
   async renewed(
     transactions: Pick<Transactions, 'describeTransactions'>,
@@ -141,7 +141,7 @@ export class KafkaTransactions {
   ): Promise<Producer | undefined> {
     const { clientId, clientEpoch, epoch } = refused;
     const known = this.#known(transactionalId, clientId, clientEpoch);
-    // Another batch has found out already.
+    // Another batch has already refreshed the epoch.
     if (known !== undefined && known.epoch > epoch) return known;
     const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
     const isIts = found?.error === undefined && found?.producerId === clientId && found.beganEpoch === clientEpoch;
@@ -152,7 +152,7 @@ export class KafkaTransactions {
     return this.#keep(transactionalId, { ...producer, epoch: found.producerEpoch, connection: known?.connection ?? 0 });
   }
 
-  /** The batch as the open transaction's. */
+  /** Rewrites the batch's producer fields for the open transaction. */
   stamped(
     transactionalId: string,
     { place, batch, connection }: { readonly place: string; readonly batch: Buffer; readonly connection: number },
@@ -165,7 +165,7 @@ export class KafkaTransactions {
       throw new BarnabasError('PRODUCER_FENCED', 'the producer has connected again');
     producer.connection = connection;
     const { producerId, epoch: producerEpoch } = producer;
-    // In its first transaction every client counts from 0, through whichever node that batch has gone.
+    // Every client starts its first transaction at sequence 0, whichever node received that batch.
     const first =
       producer.firsts.get(place) ?? (producer.countsFromZero || producerEpoch === clientEpoch ? 0 : baseSequence);
     producer.firsts.set(place, first);
@@ -175,7 +175,7 @@ export class KafkaTransactions {
     return { batch: stamped, producer: { ...producer } };
   }
 
-  /** `learns`: the client takes the next epoch from the answer. */
+  /** `learns` is true if the client takes the next epoch from the response. */
   async end(
     transactions: Transactions,
     transactionalId: string,
@@ -184,7 +184,7 @@ export class KafkaTransactions {
   ): Promise<Producer> {
     const { producerId, epoch: producerEpoch, transactionTimeoutMs } = producer;
     if (!learns && producer.hasCommitted === !commit && (await isIdle(transactions, transactionalId, producer))) {
-      // It has not heard the answer. To end the next, empty one would tell it that this one went the other way.
+      // The client missed the response. Ending the next, empty transaction would report the wrong outcome for this one.
       const outcome = commit ? 'aborted' : 'committed';
       throw new BarnabasError('INVALID_TXN_STATE', `the transaction of ${transactionalId} is ${outcome} already`);
     }
@@ -207,13 +207,13 @@ export class KafkaTransactions {
       producer.clientId = ended.producerId;
       producer.clientEpoch = ended.producerEpoch;
     }
-    // Without an epoch for the next one, its batch is refused, and the client begins again.
+    // Without an epoch for the next transaction, its batches are rejected and the client starts over.
     if (ended.producerEpoch < 0) this.#producers.delete(transactionalId);
     else this.#keep(transactionalId, producer);
     return producer;
   }
 
-  /** What this node knows of the very producer that the client names. */
+  /** This node's state for exactly the producer that the client claims to be. */
   #known(transactionalId: string, producerId: number, clientEpoch: number): Producer | undefined {
     const last = this.#producers.get(transactionalId);
     if (last !== undefined && isClient(last, producerId, clientEpoch)) return last;

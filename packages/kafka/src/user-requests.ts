@@ -6,9 +6,9 @@ import type { Answer } from './answering.js';
 import { numbered, refusedAll } from './apis.js';
 import type { KEYS } from './messages/table.js';
 
-/** By Kafka's numbers. */
+/** Indexed by Kafka's mechanism codes. */
 const MECHANISMS: readonly (string | undefined)[] = [undefined, 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
-/** Kafka's error for a user without credentials; over gRPC there is no such user. */
+/** Kafka's error for a user without credentials. Over gRPC, such a user does not exist. */
 const RESOURCE_NOT_FOUND = { code: 91, message: 'the user has no password here' } as const;
 const UNSUPPORTED_SASL_MECHANISM = { code: 33, message: 'there is no such mechanism' } as const;
 const { SET, DELETE } = v1.AlterConfigOpType;
@@ -37,9 +37,9 @@ export const describeUserScramCredentials: Answer<typeof KEYS.describeUserScramC
 
 interface Change {
   readonly name: string;
-  /** Undefined: there is no such mechanism. */
+  /** Undefined if the mechanism is unknown. */
   readonly key: string | undefined;
-  /** Undefined: taken away. */
+  /** Undefined if the credential is to be deleted. */
   readonly value: string | undefined;
 }
 
@@ -80,7 +80,7 @@ export const alterUserScramCredentials: Answer<typeof KEYS.alterUserScramCredent
   };
 };
 
-/** What is kept of a password (RFC 5802): a client has salted it, so that it does not travel. */
+/** The stored form of a password (RFC 5802). The client salts the password, so it is never transmitted. */
 function credentialOf(mechanism: string, salt: Buffer, salted: Buffer, iterations: number): string {
   const hash = mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512';
   const keyed = (text: string): Buffer => createHmac(hash, salted).update(text).digest();

@@ -21,7 +21,9 @@ import type { Requests, Responses } from './types.js';
 import { writerOf } from './writing.js';
 import type { Write } from './writing.js';
 
-/** What a message is written from: what is left out has its default, and long bytes may come in pieces. */
+/**
+ * The input for encoding a message. Omitted fields take their defaults, and large byte fields may be given in pieces.
+ */
 export type Given<T> = T extends Buffer
   ? T | readonly Buffer[]
   : T extends string | number | boolean | null | undefined
@@ -34,12 +36,12 @@ const BY_KEY: ReadonlyMap<number, MessageFacts> = new Map(MESSAGES.map((message)
 
 export const factsOf = (key: number): MessageFacts | undefined => BY_KEY.get(key);
 
-/** Whether headers and messages of this version have the "flexible" form. */
+/** Whether the headers and messages of this version use the "flexible" encoding. */
 export function isFlexible(key: number, version: number): boolean {
   return version >= (BY_KEY.get(key)?.flexible ?? Infinity);
 }
 
-/** Throws INVALID_REQUEST or CORRUPT_MESSAGE for what is none of this version. */
+/** Throws INVALID_REQUEST or CORRUPT_MESSAGE if the bytes are not a valid request of this version. */
 export function readRequest<Key extends keyof Requests>(key: Key, version: number, reader: KafkaReader): Requests[Key] {
   return reading('request', key, version)(reader) as Requests[Key];
 }

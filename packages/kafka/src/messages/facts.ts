@@ -1,12 +1,12 @@
 /** The types of the message schemas that scripts/kafka-messages.mjs generates (table.ts). */
 
-/** A request that brokers answer, with what it and its answer consist of. */
+/** The schema of a broker request and its response. */
 export interface MessageFacts {
   readonly key: number;
   readonly name: string;
-  /** The oldest and the newest that Kafka serves. */
+  /** The range of versions that Kafka supports. */
   readonly versions: readonly [oldest: number, newest: number];
-  /** From this version on the form is the "flexible" one. */
+  /** The first version that uses the "flexible" encoding. */
   readonly flexible: number | undefined;
   readonly request: readonly FieldFacts[];
   readonly response: readonly FieldFacts[];
@@ -16,14 +16,14 @@ export type FieldFacts = readonly [
   name: string,
   type: FieldType | `[]${FieldType}`,
   facts?: {
-    /** The versions that have the field; all unless given. */
+    /** The versions that have the field. Default: all. */
     readonly from?: number;
     readonly to?: number;
-    /** From this version on it may be null. */
+    /** The first version in which the field is nullable. */
     readonly nullable?: number;
     /** The number of a tagged field. */
     readonly tag?: number;
-    /** Unless given: 0, false, or what is empty. */
+    /** If absent, the default is 0, false or the empty value. */
     readonly default?: string | number | boolean | null;
   },
   fields?: readonly FieldFacts[],

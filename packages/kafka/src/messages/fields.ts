@@ -3,7 +3,7 @@
  */
 import type { FieldFacts } from './facts.js';
 
-/** Of one version of a message. */
+/** The encoding of one version of a message. */
 export interface Form {
   readonly version: number;
   readonly isFlexible: boolean;
@@ -15,7 +15,7 @@ export function isIn([, , { from = 0, to = Infinity } = {}]: FieldFacts, { versi
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** The same object each time: messages are read-only. */
+/** Returns the same object each time, which is safe because messages are read-only. */
 export function initialOf([, type, { default: given } = {}, fields = []]: FieldFacts): unknown {
   return given === undefined ? emptyOf([type, fields]) : given;
 }

@@ -7,7 +7,7 @@ import type { FieldFacts, FieldType } from './facts.js';
 
 export type Read = (reader: KafkaReader) => unknown;
 
-/** Where a 64-bit integer as a number stands for Kafka's greatest. */
+/** The value of Kafka's maximum 64-bit integer when it is read as a number. */
 const TWO_TO_63 = 2 ** 63;
 
 const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' | 'struct'>, Read>> = {
@@ -60,7 +60,7 @@ function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: Fi
     return (reader) => {
       const length = lengthOf(reader);
       if (length < 0) return absent();
-      // It grows with what is read: a wrong length costs no memory.
+      // Grow the array while reading, so that a bogus length allocates no memory.
       const items: unknown[] = [];
       for (let index = 0; index < length; index++) items.push(read(reader));
       return items;
@@ -87,7 +87,7 @@ function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: Fi
   }
 }
 
-/** How the length of what varies is read; -1: null. */
+/** Returns the reader for the length of a variable-size value. -1 means null. */
 function lengths(isString: boolean, { isFlexible }: Form): (reader: KafkaReader) => number {
   if (isFlexible) return (reader) => reader.unsigned() - 1;
   return isString ? (reader) => reader.int16() : (reader) => reader.int32();

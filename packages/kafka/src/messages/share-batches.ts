@@ -3,11 +3,11 @@
  */
 import type { v1 } from '@barnabas/protocol';
 
-/** Records of which the same is known. */
+/** A range of records with the same state. */
 export interface ShareBatch {
   readonly firstOffset: number;
   readonly lastOffset: number;
-  /** 0: available; else it is done with. */
+  /** 0 means available. Any other value means complete. */
   readonly deliveryState: number;
   readonly deliveryCount: number;
 }
@@ -16,7 +16,7 @@ export const AVAILABLE = 0;
 const [ACKNOWLEDGED, ARCHIVED] = [2, 4];
 const PAGE_RECORDS = 256;
 
-/** How often a record that is done with was delivered is not kept: it is told as acknowledged at its first delivery. */
+/** The delivery count of a completed record is not stored, so it is reported as acknowledged on its first delivery. */
 export function batchesOf(pages: readonly v1.ShareGroupPage[]): ShareBatch[] {
   const batches: ShareBatch[] = [];
   const add = (offset: number, deliveryState: number, deliveryCount: number): void => {
@@ -37,8 +37,8 @@ export function batchesOf(pages: readonly v1.ShareGroupPage[]): ShareBatch[] {
 }
 
 /**
- * As in Kafka a record only goes forward: what is done with stays so, and no count of deliveries falls. Takes time for
- * each offset: the caller limits them.
+ * As in Kafka, a record's state only advances: completed records stay complete, and delivery counts never decrease. The
+ * cost is linear in the number of offsets, which the caller must limit.
  */
 export function withBatches(known: readonly v1.ShareGroupPage[], batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
   const opened = ({ finished, tries }: Pick<v1.ShareGroupPage, 'finished' | 'tries'>) => ({

@@ -60,7 +60,7 @@ const partOf = (field: FieldFacts, form: Form) => ({
   write: fieldWriter(field, form),
 });
 
-/** A tagged field that says nothing new is left out. */
+/** A tagged field that has its default value is omitted. */
 function isInitial(field: FieldFacts, value: unknown): boolean {
   if (value === undefined) return true;
   const [, type, , fields = []] = field;
@@ -79,7 +79,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldF
   const item = type.replace('[]', '') as FieldType;
   const empty = emptyOf([type, fields]);
   const writeLength = lengths(item === type && item === 'string', form);
-  /** `write` for what is there. */
+  /** Calls `write` for non-null values. */
   const orNull =
     (write: Write): Write =>
     (writer, value) => {
@@ -128,7 +128,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldF
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** How the length of what varies is written; -1: null. */
+/** Returns the writer for the length of a variable-size value. -1 means null. */
 function lengths(isString: boolean, { isFlexible }: Form): (writer: KafkaWriter, length: number) => void {
   if (isFlexible) return (writer, length) => void writer.unsigned(length + 1);
   return isString ? (writer, length) => void writer.int16(length) : (writer, length) => void writer.int32(length);
