@@ -112,15 +112,15 @@ export interface SinkRecord {
   readonly headers: readonly ConnectHeader[];
 }
 
-/** Members that are optional came later: a context from before has none. */
+/** The context common to all tasks. Optional members may be missing in older implementations. */
 interface TaskContext {
   /** Aborted when the task stops. */
   readonly signal: AbortSignal;
-  /** `warn`: what a person should look at. Default: info. */
+  /** Logs a message. Use `warn` for anything that needs an operator's attention. Default level: `info`. */
   log(message: string, level?: 'info' | 'warn'): void;
   /**
-   * What the task tries again or waits for, in words that stay the same from try to try: the status has it as `trace`,
-   * until this is called without a message.
+   * Reports the operation that the task is retrying or waiting for. Keep the message the same across attempts. It
+   * appears as `trace` in the task's status until this is called without a message.
    */
   retrying?(message?: string): void;
 }
