@@ -1,7 +1,10 @@
 /** The longest delay that is honored. A server that asks for more is assumed to be faulty. */
 const MOST_DELAY_MS = 86_400_000;
 
-/** The header Retry-After in milliseconds: seconds or a date, in any of the three forms that HTTP has (RFC 9110, 5.6.7). */
+/**
+ * Converts a Retry-After header to milliseconds. It accepts seconds or any of the three HTTP date formats (RFC 9110,
+ * 5.6.7).
+ */
 export function retryAfterMs(value: string | null, nowMs: number): number {
   if (value === null) return 0;
   const text = value.trim();

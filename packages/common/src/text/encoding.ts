@@ -11,7 +11,7 @@
 import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
 
-/** The text is in an encoding that is not known, or not in the one that it says. The message names the line and what to do. */
+/** The text is in an unknown encoding or does not match its declared one. The message gives the line and the remedy. */
 export class TextEncodingError extends Error {
   override readonly name = 'TextEncodingError';
 }
@@ -37,9 +37,9 @@ const MARKS: readonly (readonly [encoding: UnicodeEncoding | 'utf-32', mark: rea
 const TELLING_BYTES = 4;
 
 /**
- * The encoding of a text by its first bytes: by its byte order mark, or by the NUL that UTF-16 puts beside each of the
- * first two characters. `utf-8` if nothing says otherwise, which does not mean that the text is. Undefined while more
- * bytes are needed, never if `isWhole`. Throws a TextEncodingError for UTF-32.
+ * Detects a text's encoding from its byte order mark, or from the NUL byte that UTF-16 adds to each of the first two
+ * characters. Defaults to `utf-8` without validating the text. Returns undefined if more bytes are needed, which never
+ * happens with `isWhole`. Throws a TextEncodingError for UTF-32.
  */
 export function detectEncoding(start: Uint8Array, isWhole: true): DetectedEncoding;
 export function detectEncoding(start: Uint8Array, isWhole?: boolean): DetectedEncoding | undefined;
@@ -74,15 +74,15 @@ export function encodingNamed(label: string): string | undefined {
 }
 
 /**
- * A whole text. `encoding` is `auto`, or a label of the Encoding Standard (utf-16le, windows-1252, shift_jis) for text
- * that is known to have it. Throws a TextEncodingError and nothing else.
+ * Decodes a complete text. `encoding` is `auto`, or an Encoding Standard label (utf-16le, windows-1252, shift_jis) if
+ * the encoding is known. Throws only TextEncodingError.
  */
 export function decodeText(bytes: Uint8Array, encoding = 'auto'): string {
   const reader = new TextReader(encoding);
   return reader.push(bytes) + reader.end();
 }
 
-/** Text that comes in chunks, cut anywhere. Every method throws a TextEncodingError and nothing else. */
+/** Decodes text from chunks that may be split at any byte. Its methods throw only TextEncodingError. */
 export class TextReader {
   #decoder: TextDecoder | undefined;
   #encoding: string | undefined;
@@ -90,22 +90,22 @@ export class TextReader {
   #rest: Uint8Array = new Uint8Array(0);
   #lines = 0;
 
-  /** As for `decodeText`. */
+  /** `encoding` has the same meaning as in `decodeText`. */
   constructor(encoding = 'auto') {
     if (encoding !== 'auto') this.#begin(encoding);
   }
 
-  /** In the spelling of the Encoding Standard; undefined until the first bytes have told it. */
+  /** The encoding's name in the Encoding Standard, or undefined until it has been detected from the first bytes. */
   get encoding(): string | undefined {
     return this.#encoding;
   }
 
-  /** The text that this chunk completes. */
+  /** Adds a chunk and returns the text that can now be decoded. */
   push(chunk: Uint8Array): string {
     return this.#read(chunk, false);
   }
 
-  /** What is left. Text that ends within a character is refused. */
+  /** Returns the remaining text. Throws if the input ends in the middle of a character. */
   end(): string {
     return this.#read(new Uint8Array(0), true);
   }

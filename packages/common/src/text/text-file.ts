@@ -24,7 +24,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   EISDIR: 'it is a directory (EISDIR)',
 };
 
-/** Throws a TextFileError and nothing else. */
+/** Reads a text file, detecting its encoding. Throws only TextFileError. */
 export function readTextFile(file: string | URL): string {
   try {
     return decodeText(readLimited(file));

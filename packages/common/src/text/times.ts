@@ -122,7 +122,10 @@ export function parseTime(text: string): number | undefined {
   return ms === undefined || ms < 0 || !Number.isSafeInteger(ms) ? undefined : ms;
 }
 
-/** Milliseconds since 1970 of a field that holds a time: a Date, a text or a number as above; undefined for anything else. */
+/**
+ * Converts a field that holds a Date, a date string or a Unix timestamp to milliseconds since the Unix epoch. Returns
+ * undefined for any other value.
+ */
 export function timeOfField(value: unknown): number | undefined {
   if (typeof value === 'string') {
     return firstDayOf(value) ?? parseDate(value) ?? parseTime(value);
