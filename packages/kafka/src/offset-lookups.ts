@@ -93,7 +93,7 @@ async function found(
   return isOwn.map((one) => (one ? nextOwn() : nextOther()) ?? NOTHING);
 }
 
-/** Negative timestamps denote the start or end of the log. */
+/** Negative timestamps select special offsets, such as the start or end of the log. */
 export function specOf(timestampMs: number): v1.ListOffsetsEntry['spec'] {
   switch (timestampMs) {
     case -1:
