@@ -8,7 +8,7 @@
  * Invariants:
  *   AS1  after `revoked`, no records of the partition are pushed until it is assigned again
  *   AS2  a partition is released only after the commit of its acknowledged offsets has succeeded or failed
- *   AS3  the client receives `revoked` or `lost` for exactly those partitions of whose assignment it was notified
+ *   AS3  the client receives `revoked` or `lost` for the partitions announced to it, and for no others
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Commits } from './commits.js';
