@@ -23,7 +23,11 @@ function set(name: string, entries: Readonly<Record<string, string>>): v1.Error 
   return core.run(alterConfigs(core.image, { resources, validateOnly: false }, core.settings))[0]?.error;
 }
 
-const refused = (code: v1.ErrorCode, message: RegExp) => ({ code, message: expect.stringMatching(message) as string });
+const refused = (code: v1.ErrorCode, message: RegExp) => ({
+  code,
+  retriable: false,
+  message: expect.stringMatching(message) as string,
+});
 
 test('topics and partitions of a tenant are limited, and those of others are not', () => {
   core.createTopic('shop.old', { partitions: 2 });
