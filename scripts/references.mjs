@@ -29,7 +29,7 @@ function anchorsOf(page) {
 }
 
 for (const page of tracked.filter((file) => file.endsWith('.md'))) {
-  for (const [, target, anchor] of read(page).matchAll(/\]\(([^)\s#]*)(?:#([^)\s]*))?\)/g)) {
+  for (const [, target, anchor] of read(page).matchAll(/(?<!\\)\]\(([^)\s#]*)(?:#([^)\s]*))?\)/g)) {
     if (/^[a-z]+:/.test(target)) continue;
     const file = target === '' ? page : path.relative(root, path.resolve(root, path.dirname(page), target));
     if (!fs.existsSync(path.join(root, file))) problems.push(`${page} links to ${target}, which is not there`);
