@@ -51,7 +51,9 @@ export class GrpcClientStream extends GrpcStream {
     });
     if (!hasHeartbeats(name)) return;
     call.once('metadata', (headers: Metadata) => this.#onHeaders(headers));
-    if (server.sendsHeartbeats) this.#expectHeartbeats(limits.heartbeatIntervalMs, undefined);
+    // Headers come at once. Behind a proxy another attempt may reach another gateway, so it pays to give up early.
+    const missed = server.isProxy ? 1 : MISSED_INTERVALS;
+    if (server.sendsHeartbeats) this.#expectHeartbeats(limits.heartbeatIntervalMs, missed, undefined);
   }
 
   get remainingBytes(): number {
@@ -67,14 +69,16 @@ export class GrpcClientStream extends GrpcStream {
   /** An older server does not return the interval. It sends no heartbeats, and rejects the client's. */
   #onHeaders(headers: Metadata): void {
     const intervalMs = parseInterval(String(headers.get(HEARTBEAT_HEADER)[0])) ?? 0;
-    this.server.responded(String(headers.get('server')[0]));
+    this.server.responded(String(headers.get('server')[0] ?? ''));
+    // A proxy's error page says nothing about the gateways behind it.
+    if (!String(headers.get('content-type')[0]).startsWith('application/grpc')) return;
     this.server.sendsHeartbeats = intervalMs > 0;
-    this.#expectHeartbeats(intervalMs, HEARTBEAT_BYTES);
+    this.#expectHeartbeats(intervalMs, MISSED_INTERVALS, HEARTBEAT_BYTES);
   }
 
-  #expectHeartbeats(intervalMs: number, ownHeartbeat: Buffer | undefined): void {
+  #expectHeartbeats(intervalMs: number, missed: number, ownHeartbeat: Buffer | undefined): void {
     this.startHeartbeats(intervalMs, { next: () => ownHeartbeat });
-    this.heartbeats?.watch(MISSED_INTERVALS * intervalMs);
+    this.heartbeats?.watch(missed * intervalMs);
   }
 
   protected giveUp(error: BarnabasError): void {

@@ -177,4 +177,29 @@ describe('on the wire', () => {
     connector.close();
     await new Promise((resolve) => frozen.close(resolve));
   });
+
+  test("our client waits one interval for headers behind a proxy, also after the proxy's error page", async () => {
+    const responses = [
+      { ':status': 200, 'content-type': 'application/grpc', [HEARTBEAT_HEADER]: '500' },
+      { ':status': 502, 'content-type': 'text/html' },
+    ];
+    const proxy = createServer().listen(0, '127.0.0.1');
+    proxy.on('stream', (stream) => {
+      const response = responses.shift();
+      stream.on('error', () => {}).resume();
+      if (response === undefined) return;
+      stream.respond({ ...response, server: 'nginx' }, { waitForTrailers: true });
+      stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '14' })).end();
+    });
+    await once(proxy, 'listening');
+    const connector = createConnector({ limits: { heartbeatIntervalMs: 500 } });
+    const { port } = proxy.address() as { port: number };
+    const attempt = () =>
+      new Ear(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch()).closed;
+    await attempt();
+    await attempt();
+    expect(await attempt()).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 500 } });
+    connector.close();
+    await new Promise((resolve) => proxy.close(resolve));
+  });
 });

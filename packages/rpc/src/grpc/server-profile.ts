@@ -16,6 +16,8 @@ const FORGET_AFTER_MS = 600_000;
 export class ServerProfile {
   /** The server has agreed to heartbeats before, so a new stream without response headers means that it is frozen. */
   sendsHeartbeats = false;
+  /** Responses carry a `server` header, which Barnabas does not send. */
+  isProxy = false;
   #isNginx = false;
   #inferred: { readonly bytes: number; readonly untilMs: number } | undefined;
 
@@ -29,6 +31,7 @@ export class ServerProfile {
 
   /** Records the value of the `server` response header. */
   responded(server: string): void {
+    this.isProxy = server !== '';
     this.#isNginx = /^(nginx|openresty)\b/i.test(server);
   }
 
