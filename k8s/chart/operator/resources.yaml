@@ -64,16 +64,17 @@ spec:
                   properties:
                     cleanup.policy:
                       type: string
-                      description: "What happens to old records: delete drops them by retention.ms and retention.bytes, compact those whose
-                        key has a later record. Empty: all stay. Must be delete, compact, or both."
+                      description: How old records are removed. delete removes them according to retention.ms and retention.bytes; compact
+                        keeps only the latest record for each key. If empty, all records are kept. Must be delete,
+                        compact, or both.
                     compression.gzip.level:
-                      description: The level at which compression.type gzip compresses; -1 is the library’s own default. Must be a whole
-                        number from -1 to 9.
+                      description: Compression level when compression.type is gzip. -1 uses the library’s default. Must be a whole number from
+                        -1 to 9.
                       x-kubernetes-int-or-string: true
                     compression.type:
                       type: string
-                      description: "How batches are compressed in the log: producer keeps what each producer chose. Must be one of producer,
-                        uncompressed, gzip, snappy, lz4, zstd."
+                      description: Compression codec for batches in the log. producer keeps the codec that the producer used. Must be one of
+                        producer, uncompressed, gzip, snappy, lz4, zstd.
                       enum:
                         - producer
                         - uncompressed
@@ -82,30 +83,29 @@ spec:
                         - lz4
                         - zstd
                     compression.zstd.level:
-                      description: The level at which compression.type zstd compresses. Must be a whole number from 1 to 22.
+                      description: Compression level when compression.type is zstd. Must be a whole number from 1 to 22.
                       x-kubernetes-int-or-string: true
                     delete.retention.ms:
-                      description: "Milliseconds that a tombstone stays in a compacted topic once compaction has passed it: as long as a
-                        reader may take from the beginning to the end. Must be a whole number, at least 0."
+                      description: How long in milliseconds a tombstone is retained after it is first compacted. A consumer must read the log
+                        from start to end within this time. Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     file.delete.delay.ms:
-                      description: Milliseconds between the deletion of a topic and that of its files. Must be a whole number, at least 0.
+                      description: Delay in milliseconds before the files of a deleted topic are removed. Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     flush.messages:
-                      description: Records after which the log is synced to disk. 1 syncs every write before it is acknowledged. Must be a
-                        whole number, at least 1.
+                      description: Number of records after which the log is synced to disk. 1 syncs every write before it is acknowledged.
+                        Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     flush.ms:
-                      description: Milliseconds after which written records are synced to disk at the latest. Must be a whole number, at least
-                        0.
+                      description: Maximum time in milliseconds before written records are synced to disk. Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     follower.replication.throttled.replicas:
                       type: string
-                      description: Replicas, as partition:broker or *, that follow no faster than follower.replication.throttled.rate while
+                      description: Replicas, as partition:broker or *, whose fetches are limited to follower.replication.throttled.rate while
                         they catch up. Must be a comma-separated list, each * or partition:broker.
                     key.index.enable:
-                      description: "Keeps an index of keys: for appends on a condition about a key, and for reading one key without its
-                        partition. Must be true or false."
+                      description: Maintains a key index, used for conditional appends on a key and for looking up one key without scanning
+                        its partition. Must be true or false.
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -114,63 +114,62 @@ spec:
                         - "false"
                     key.schema.validation:
                       type: string
-                      description: "Refuses records whose key does not begin with the id of a schema that is registered: for TOPIC-key
-                        (subject), or for any subject (registered). Must be one of none, subject, registered."
+                      description: Rejects records whose key does not begin with the id of a registered schema. With subject, the schema must
+                        be registered under TOPIC-key; with registered, under any subject. Must be one of none, subject,
+                        registered.
                       enum:
                         - none
                         - subject
                         - registered
                     leader.replication.throttled.replicas:
                       type: string
-                      description: Replicas, as partition:broker or *, that are sent to no faster than leader.replication.throttled.rate while
-                        they catch up. Must be a comma-separated list, each * or partition:broker.
+                      description: Replicas, as partition:broker or *, for which the leader limits replication to
+                        leader.replication.throttled.rate while they catch up. Must be a comma-separated list, each * or
+                        partition:broker.
                     local.retention.bytes:
-                      description: Bytes that each partition keeps on the disk of its brokers, with remote.storage.enable; older records are
-                        read from the remote store. -1 is no limit, -2 as much as retention.bytes. Must be a whole
-                        number, at least -2.
+                      description: Bytes per partition to keep on local disk when remote.storage.enable is set. Older records are read from
+                        remote storage. -1 means no limit; -2 uses retention.bytes. Must be a whole number, at least -2.
                       x-kubernetes-int-or-string: true
                     local.retention.ms:
-                      description: Milliseconds that records stay on the disk of brokers, with remote.storage.enable. -1 is no limit, -2 as
-                        long as retention.ms. Must be a whole number, at least -2.
+                      description: How long in milliseconds to keep records on local disk when remote.storage.enable is set. -1 means no
+                        limit; -2 uses retention.ms. Must be a whole number, at least -2.
                       x-kubernetes-int-or-string: true
                     max.compaction.lag.ms:
-                      description: Milliseconds after which a record of a compacted topic is compacted at the latest, whatever
-                        min.cleanable.dirty.ratio says. Must be a whole number, at least 1.
+                      description: Maximum time in milliseconds that a record remains uncompacted, regardless of min.cleanable.dirty.ratio.
+                        Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     max.message.bytes:
                       description: Largest record batch that is accepted, in bytes, after compression. Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     message.timestamp.after.max.ms:
-                      description: How far a record’s timestamp may lie after the broker’s clock, with message.timestamp.type CreateTime. Must
-                        be a whole number, at least 0.
+                      description: How far a record’s timestamp may be ahead of the broker’s clock when message.timestamp.type is CreateTime.
+                        Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     message.timestamp.before.max.ms:
-                      description: How far a record’s timestamp may lie before the broker’s clock, with message.timestamp.type CreateTime.
+                      description: How far a record’s timestamp may be behind the broker’s clock when message.timestamp.type is CreateTime.
                         Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     message.timestamp.type:
                       type: string
-                      description: "Whose time a record bears: the producer’s (CreateTime) or that of its arrival (LogAppendTime). Must be one
-                        of CreateTime, LogAppendTime."
+                      description: Whether a record’s timestamp is set by the producer (CreateTime) or by the broker on arrival
+                        (LogAppendTime). Must be one of CreateTime, LogAppendTime.
                       enum:
                         - CreateTime
                         - LogAppendTime
                     min.cleanable.dirty.ratio:
                       type: number
-                      description: Share of a compacted log that is not compacted yet above which it is compacted, 0 to 1. Must be a number
-                        from 0 to 1.
+                      description: Fraction of a log, from 0 to 1, that must be uncompacted before compaction runs. Must be a number from 0 to
+                        1.
                     min.compaction.lag.ms:
-                      description: Milliseconds that a record of a compacted topic stays uncompacted at least. Must be a whole number, at
-                        least 0.
+                      description: Minimum time in milliseconds that a record remains uncompacted. Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     min.insync.replicas:
-                      description: In-sync replicas that must exist for a write with acks=all to be accepted. Must be a whole number, at least
-                        1.
+                      description: Minimum number of in-sync replicas required to accept a write with acks=all. Must be a whole number, at
+                        least 1.
                       x-kubernetes-int-or-string: true
                     remote.log.copy.disable:
-                      description: "With remote.storage.enable: copies nothing more to the remote store. What is there can still be read, and
-                        what is on the disks of brokers stays there as long as retention.ms and retention.bytes say.
-                        Must be true or false."
+                      description: Stops copying segments to remote storage while remote.storage.enable is set. Remote data remains readable,
+                        and local data is kept according to retention.ms and retention.bytes. Must be true or false.
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -178,8 +177,9 @@ spec:
                         - "true"
                         - "false"
                     remote.log.delete.on.disable:
-                      description: "Once remote.storage.enable is false: deletes the records that are in the remote store alone, instead of
-                        keeping them readable as long as retention.ms and retention.bytes say. Must be true or false."
+                      description: Whether setting remote.storage.enable to false deletes the records that exist only in remote storage.
+                        Otherwise they remain readable according to retention.ms and retention.bytes. Must be true or
+                        false.
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -187,8 +187,9 @@ spec:
                         - "true"
                         - "false"
                     remote.storage.enable:
-                      description: Copies closed segments to the store in remote.log.storage.location of the brokers. Needs cleanup.policy
-                        delete. Switched off, what is there can still be read. Must be true or false.
+                      description: "Enables tiered storage: closed segments are copied to the brokers’ remote.log.storage.location. Requires
+                        cleanup.policy delete. Remote data remains readable if it is disabled later. Must be true or
+                        false."
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -196,27 +197,26 @@ spec:
                         - "true"
                         - "false"
                     retention.bytes:
-                      description: Bytes that each partition keeps before its oldest records go; -1 is no limit. Must be a whole number, at
-                        least -1.
+                      description: Maximum bytes that each partition retains before its oldest records are deleted. -1 means no limit. Must be
+                        a whole number, at least -1.
                       x-kubernetes-int-or-string: true
                     retention.ms:
-                      description: Milliseconds that records are kept; -1 is no limit. Must be a whole number, at least -1.
+                      description: How long in milliseconds records are retained. -1 means no limit. Must be a whole number, at least -1.
                       x-kubernetes-int-or-string: true
                     segment.bytes:
-                      description: Bytes after which a new segment begins. Retention drops whole segments. Must be a whole number, at least
-                        1048576.
+                      description: Segment size in bytes. Retention deletes whole segments. Must be a whole number, at least 1048576.
                       x-kubernetes-int-or-string: true
                     segment.jitter.ms:
-                      description: "By how much earlier than segment.ms a new segment may begin: each partition by a part of it, so that not
-                        all begin one at once. Must be a whole number, at least 0."
+                      description: Maximum jitter subtracted from segment.ms, so that partitions do not all roll segments at the same time.
+                        Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     segment.ms:
-                      description: Milliseconds after which a new segment begins, even if the last is not full. Must be a whole number, at
-                        least 1.
+                      description: Time in milliseconds after which a new segment is rolled, even if the current one is not full. Must be a
+                        whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     unclean.leader.election.enable:
-                      description: "Whether a replica out of sync may become leader when none in sync is left: available again, but records
-                        are lost. Must be true or false."
+                      description: Whether an out-of-sync replica may become leader when no in-sync replica is left. This restores
+                        availability but loses records. Must be true or false.
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -225,8 +225,9 @@ spec:
                         - "false"
                     value.schema.validation:
                       type: string
-                      description: "Refuses records whose value does not begin with the id of a schema that is registered: for TOPIC-value
-                        (subject), or for any subject (registered). Must be one of none, subject, registered."
+                      description: Rejects records whose value does not begin with the id of a registered schema. With subject, the schema
+                        must be registered under TOPIC-value; with registered, under any subject. Must be one of none,
+                        subject, registered.
                       enum:
                         - none
                         - subject
@@ -609,22 +610,23 @@ spec:
                   description: What the user may take of each node. All others of the user are taken away.
                   properties:
                     connection_creation_rate:
-                      description: Connections a second that each node takes from the address. Must be a whole number, at least 1.
+                      description: Maximum new connections per second that each node accepts from the address. Must be a whole number, at
+                        least 1.
                       x-kubernetes-int-or-string: true
                     consumer_byte_rate:
-                      description: Bytes a second that the caller may read from each node. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that the caller may fetch from each node. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     controller_mutation_rate:
                       type: number
-                      description: Partitions a second that the caller may create and delete through each node. Must be a number, at least
-                        0.01.
+                      description: Maximum partitions per second that the caller may create or delete through each node. Must be a number, at
+                        least 0.01.
                     producer_byte_rate:
-                      description: Bytes a second that the caller may write to each node. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that the caller may produce to each node. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     request_percentage:
                       type: number
-                      description: The share of a CPU, in per cent, that each node may spend on the caller’s requests. Must be a number, at
-                        least 0.01.
+                      description: Maximum percentage of one CPU that each node may spend on the caller’s requests. Must be a number, at least
+                        0.01.
                 acls:
                   type: array
                   description: What the user may do. All other rules about the user are taken away.
@@ -879,22 +881,23 @@ spec:
                   description: The quotas. All others of these callers are taken away.
                   properties:
                     connection_creation_rate:
-                      description: Connections a second that each node takes from the address. Must be a whole number, at least 1.
+                      description: Maximum new connections per second that each node accepts from the address. Must be a whole number, at
+                        least 1.
                       x-kubernetes-int-or-string: true
                     consumer_byte_rate:
-                      description: Bytes a second that the caller may read from each node. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that the caller may fetch from each node. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     controller_mutation_rate:
                       type: number
-                      description: Partitions a second that the caller may create and delete through each node. Must be a number, at least
-                        0.01.
+                      description: Maximum partitions per second that the caller may create or delete through each node. Must be a number, at
+                        least 0.01.
                     producer_byte_rate:
-                      description: Bytes a second that the caller may write to each node. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that the caller may produce to each node. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     request_percentage:
                       type: number
-                      description: The share of a CPU, in per cent, that each node may spend on the caller’s requests. Must be a number, at
-                        least 0.01.
+                      description: Maximum percentage of one CPU that each node may spend on the caller’s requests. Must be a number, at least
+                        0.01.
                 deletionPolicy:
                   type: string
                   description: What becomes of it in the cluster when this is deleted.
@@ -1059,19 +1062,19 @@ spec:
                   description: What its users may take of each node together. All others are taken away.
                   properties:
                     consumer_byte_rate:
-                      description: Bytes a second that the caller may read from each node. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that the caller may fetch from each node. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     controller_mutation_rate:
                       type: number
-                      description: Partitions a second that the caller may create and delete through each node. Must be a number, at least
-                        0.01.
+                      description: Maximum partitions per second that the caller may create or delete through each node. Must be a number, at
+                        least 0.01.
                     producer_byte_rate:
-                      description: Bytes a second that the caller may write to each node. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that the caller may produce to each node. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     request_percentage:
                       type: number
-                      description: The share of a CPU, in per cent, that each node may spend on the caller’s requests. Must be a number, at
-                        least 0.01.
+                      description: Maximum percentage of one CPU that each node may spend on the caller’s requests. Must be a number, at least
+                        0.01.
                 name:
                   type: string
                   description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."
@@ -1195,65 +1198,64 @@ spec:
                   description: Settings of a consumer group, or of a share group. Those that are not in it go back to the defaults.
                   properties:
                     consumer.heartbeat.interval.ms:
-                      description: "How often members are to be heard from. Not set: group.consumer.heartbeat.interval.ms, or a third of the
-                        group’s session timeout where that is less. Must be a whole number from 100 to 1200000."
+                      description: "Heartbeat interval for members of this group. Default: group.consumer.heartbeat.interval.ms, or a third of
+                        the group’s session timeout if that is less. Must be a whole number from 100 to 1200000."
                       x-kubernetes-int-or-string: true
                     consumer.session.timeout.ms:
-                      description: "Milliseconds after which a silent member is removed from the group. Not set:
-                        group.consumer.session.timeout.ms. Must be a whole number from 1000 to 3600000."
+                      description: "Session timeout in milliseconds for members of this group. Default: group.consumer.session.timeout.ms.
+                        Must be a whole number from 1000 to 3600000."
                       x-kubernetes-int-or-string: true
                     streams.heartbeat.interval.ms:
-                      description: "How often members of a streams group are to be heard from. Not set: group.streams.heartbeat.interval.ms. A
-                        third of the session timeout at most. Must be a whole number from 100 to 1200000."
+                      description: "Heartbeat interval for members of this streams group, capped at a third of the session timeout. Default:
+                        group.streams.heartbeat.interval.ms. Must be a whole number from 100 to 1200000."
                       x-kubernetes-int-or-string: true
                     streams.initial.rebalance.delay.ms:
-                      description: "How long the first member of a streams group waits for others before tasks are assigned. Not set:
+                      description: "How long this streams group waits for more members before tasks are first assigned. Default:
                         group.streams.initial.rebalance.delay.ms. Must be a whole number from 0 to 3600000."
                       x-kubernetes-int-or-string: true
                     streams.num.standby.replicas:
-                      description: "Copies of the state of each task that other processes of a streams group keep. Not set:
+                      description: "Number of standby replicas of each task’s state in this streams group. Default:
                         group.streams.num.standby.replicas. Must be a whole number from 0 to 100."
                       x-kubernetes-int-or-string: true
                     streams.session.timeout.ms:
-                      description: "Milliseconds after which a silent member is removed from a streams group. Not set:
+                      description: "Session timeout in milliseconds for members of this streams group. Default:
                         group.streams.session.timeout.ms. Must be a whole number from 1000 to 3600000."
                       x-kubernetes-int-or-string: true
                     barnabas.share.order:
                       type: string
-                      description: Whether records of one key are delivered one after another. Must be one of key, none.
+                      description: Whether records with the same key are delivered one at a time, in order. Must be one of key, none.
                       enum:
                         - key
                         - none
                     barnabas.share.retry.backoff.max.ms:
-                      description: How long it waits at most, as it waits longer each time. Must be a whole number, at least 1.
+                      description: Maximum redelivery delay. The delay grows with each attempt. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     barnabas.share.retry.backoff.ms:
-                      description: How long a released record waits before it is delivered again for the first time. Must be a whole number,
-                        at least 0.
+                      description: Delay before the first redelivery of a released record. Must be a whole number, at least 0.
                       x-kubernetes-int-or-string: true
                     errors.deadletterqueue.topic.name:
                       type: string
-                      description: Where records go that are rejected, given up or expired. Must be a text that is not empty.
+                      description: Dead-letter topic for records that are rejected, exceed the delivery limit or expire. Must be a text that
+                        is not empty.
                     share.auto.offset.reset:
                       type: string
-                      description: Where the group begins in partitions that are new to it. Must be earliest, latest, or a time such as
-                        by_duration:PT1H.
+                      description: Where the group starts in partitions for which it has no offset. Must be earliest, latest, or a time such
+                        as by_duration:PT1H.
                     share.delivery.count.limit:
-                      description: How often a record is delivered before it is given up. Must be a whole number, at least 1.
+                      description: Maximum number of delivery attempts for a record. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     share.isolation.level:
                       type: string
-                      description: Whether records of open and aborted transactions are delivered too. They are not unless it is set. Must be
-                        one of read_committed, read_uncommitted.
+                      description: Whether records of open and aborted transactions are also delivered. By default they are not. Must be one
+                        of read_committed, read_uncommitted.
                       enum:
                         - read_committed
                         - read_uncommitted
                     share.partition.max.record.locks:
-                      description: Records of one partition that the consumers of the group may have unacknowledged. Must be a whole number,
-                        at least 1.
+                      description: Maximum number of unacknowledged records per partition in the group. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     share.record.lock.duration.ms:
-                      description: How long a consumer may take for a record. Must be a whole number, at least 1.
+                      description: How long a consumer may hold a record before it is redelivered. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                 name:
                   type: string
@@ -1381,37 +1383,38 @@ spec:
                   properties:
                     bootstrap.servers:
                       type: string
-                      description: Gateways or brokers of the other cluster, as host:port with commas between. Every link needs it. Must be
+                      description: Comma-separated host:port addresses of the source cluster’s gateways or brokers. Required. Must be
                         addresses as host:port, with commas between.
                     config.properties.exclude:
                       type: string
-                      description: "Which settings are not copied, so that mirrors may have their own: a pattern of whole keys of topics, such
-                        as retention.* Must be a regular expression."
+                      description: Regular expression for topic configuration keys that are not copied, so that mirrors can set their own. It
+                        is matched against the whole key, such as retention.* Must be a regular expression.
                     fetch.window.bytes:
-                      description: Bytes that each broker has on their way over the link at most. A slow line with long delays needs rate
-                        times delay. Must be a whole number, at least 65536.
+                      description: Maximum bytes that each broker has in flight over the link. A high-latency link needs at least its
+                        bandwidth-delay product. Must be a whole number, at least 65536.
                       x-kubernetes-int-or-string: true
                     groups:
                       type: string
-                      description: "Whose committed offsets are copied: a pattern of whole group ids; empty: none. Must be a regular
-                        expression."
+                      description: Regular expression for the groups whose committed offsets are copied, matched against the whole id. If
+                        empty, none are copied. Must be a regular expression.
                     groups.exclude:
                       type: string
-                      description: "Whose are not copied all the same: a pattern of whole group ids. Must be a regular expression."
+                      description: Regular expression for groups to exclude, matched against the whole id. Must be a regular expression.
                     refresh.interval.ms:
-                      description: Milliseconds between two looks at the other cluster’s topics, settings, access rules and committed offsets.
-                        Must be a whole number, at least 100.
+                      description: Interval in milliseconds between refreshes of the source cluster’s topics, configuration, ACLs and
+                        committed offsets. Must be a whole number, at least 100.
                       x-kubernetes-int-or-string: true
                     route:
                       type: string
-                      description: "leaders: straight to the other cluster’s brokers. bootstrap: all through bootstrap.servers, which must be
-                        gateways. Must be one of leaders, bootstrap."
+                      description: "How fetches are routed. leaders: directly to the source cluster’s brokers. bootstrap: through
+                        bootstrap.servers, which must be gateways. Must be one of leaders, bootstrap."
                       enum:
                         - leaders
                         - bootstrap
                     sasl.mechanism:
                       type: string
-                      description: How the brokers prove who they are. Must be one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.
+                      description: SASL mechanism that the brokers authenticate with. Must be one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512,
+                        OAUTHBEARER.
                       enum:
                         - PLAIN
                         - SCRAM-SHA-256
@@ -1419,16 +1422,17 @@ spec:
                         - OAUTHBEARER
                     sasl.oauthbearer.token.endpoint.url:
                       type: string
-                      description: "file: URL of a token that others keep fresh. Must be a text that is not empty."
+                      description: "A file: URL of a token that another process keeps refreshed. Must be a text that is not empty."
                     sasl.password.location:
                       type: string
-                      description: File that holds the password and nothing else. Must be a text that is not empty.
+                      description: File that contains only the password. Must be a text that is not empty.
                     sasl.username:
                       type: string
-                      description: The user as which the brokers log in. Must be a text that is not empty.
+                      description: User name that the brokers authenticate with. Must be a text that is not empty.
                     security.protocol:
                       type: string
-                      description: How the other cluster is spoken to. Must be one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL.
+                      description: Security protocol for connections to the source cluster. Must be one of PLAINTEXT, SSL, SASL_PLAINTEXT,
+                        SASL_SSL.
                       enum:
                         - PLAINTEXT
                         - SSL
@@ -1436,23 +1440,23 @@ spec:
                         - SASL_SSL
                     source.type:
                       type: string
-                      description: "kafka: the other cluster is one of Apache Kafka, from 2.8 on, and bootstrap.servers are its brokers. Must
-                        be one of barnabas, kafka."
+                      description: Type of the source cluster. Use kafka for Apache Kafka 2.8 or later, with its brokers in bootstrap.servers.
+                        Must be one of barnabas, kafka.
                       enum:
                         - barnabas
                         - kafka
                     ssl.endpoint.identification.algorithm:
                       type: string
-                      description: "https: the certificate must name the host. Empty: it need not. Must be a text."
+                      description: Set to https to verify the host name in the server’s certificate, or leave empty to skip verification. Must
+                        be a text.
                     ssl.keystore.location:
                       type: string
-                      description: PEM file of the certificate and key of the brokers. Must be a text that is not empty.
+                      description: PEM file with the brokers’ client certificate and key. Must be a text that is not empty.
                     ssl.truststore.location:
                       type: string
-                      description: PEM file of the authorities that are trusted. Must be a text that is not empty.
+                      description: PEM file of trusted CA certificates. Must be a text that is not empty.
                     sync.topic.acls.enabled:
-                      description: Whether access rules that name a mirrored topic in full are made equal to those of its source. Must be true
-                        or false.
+                      description: Whether literal ACLs on a mirrored topic are kept in sync with those on its source. Must be true or false.
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -1460,7 +1464,7 @@ spec:
                         - "true"
                         - "false"
                     sync.topic.configs.enabled:
-                      description: Whether the settings of mirrored topics are copied. Must be true or false.
+                      description: Whether the configuration of mirrored topics is copied. Must be true or false.
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - true
@@ -1468,20 +1472,20 @@ spec:
                         - "true"
                         - "false"
                     throttled.rate:
-                      description: Bytes a second that each broker fetches over the link at most. Must be a whole number, at least 1.
+                      description: Maximum bytes per second that each broker fetches over the link. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true
                     topic.prefix:
                       type: string
-                      description: Put before the name of each mirrored topic. Two clusters that mirror each other’s topics of the same names
-                        need one. Must be up to 200 characters of a topic name.
+                      description: Prefix added to the name of each mirrored topic. Required when two clusters mirror same-named topics from
+                        each other. Must be up to 200 characters of a topic name.
                     topics:
                       type: string
-                      description: "Which topics of the other cluster are mirrored: a pattern of whole names. Internal topics never are. Must
-                        be a regular expression."
+                      description: Regular expression for the topics to mirror, matched against the whole name. Internal topics are never
+                        mirrored. Must be a regular expression.
                     topics.exclude:
                       type: string
-                      description: "Which of these are not mirrored all the same: a pattern of whole names. Mirrors that are here already
-                        stay. Must be a regular expression."
+                      description: Regular expression for topics to exclude, matched against the whole name. Existing mirrors are kept. Must
+                        be a regular expression.
                 name:
                   type: string
                   description: "The name in the cluster, where Kubernetes does not take it. Default: metadata.name."

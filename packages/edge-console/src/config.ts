@@ -20,8 +20,9 @@ export const consoleConfig = defineConfig(
     'console.connect.basic.auth.user.info': key(password(), {
       default: null,
       sensitive: true,
-      doc: 'Credentials for the Connect workers, as USER:PASSWORD. If the value is a comma-separated list, as in ' +
-      'barnabas.sasl.plain.users, the first entry is used.',
+      doc:
+        'Credentials for the Connect workers, as USER:PASSWORD. If the value is a comma-separated list, as in ' +
+        'barnabas.sasl.plain.users, the first entry is used.',
     }),
   },
   [

@@ -19,9 +19,10 @@ export const sqlConfig = defineConfig(
     }),
     'postgres.listener': key(namedAddress({ mayBeAnyPort: true }), {
       default: null,
-      doc: 'The address on which the gateway serves SQL to psql and other PostgreSQL clients. Syntax, TLS and ' +
-      'authentication work as for kafka.listener. Users with a SCRAM-SHA-256 credential authenticate with it; ' +
-      'other passwords are accepted only over TLS. If not set, the listener is disabled.',
+      doc:
+        'The address on which the gateway serves SQL to psql and other PostgreSQL clients. Syntax, TLS and ' +
+        'authentication work as for kafka.listener. Users with a SCRAM-SHA-256 credential authenticate with it; ' +
+        'other passwords are accepted only over TLS. If not set, the listener is disabled.',
     }),
   },
   [

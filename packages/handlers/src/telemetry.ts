@@ -41,7 +41,10 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
     () => values.clients,
   );
   metrics.sampled(
-    { name: 'barnabas_client_metrics_left_out', help: 'Client metrics pushes dropped because the node was at capacity.' },
+    {
+      name: 'barnabas_client_metrics_left_out',
+      help: 'Client metrics pushes dropped because the node was at capacity.',
+    },
     () => values.leftOut,
   );
 

@@ -51,7 +51,8 @@ export const clientMetricsConfig = defineConfig({
   }),
   match: key(list(selector), {
     default: [],
-    doc: 'Selects clients with comma-separated patterns such as client_id=PATTERN, all of which must match. If ' +
+    doc:
+      'Selects clients with comma-separated patterns such as client_id=PATTERN, all of which must match. If ' +
       'empty, all clients are selected.',
   }),
 });

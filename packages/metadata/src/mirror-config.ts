@@ -40,7 +40,8 @@ export const mirrorConfig = defineConfig({
   }),
   groups: key(pattern, {
     default: '.*',
-    doc: 'Regular expression for the groups whose committed offsets are copied, matched against the whole id. If ' +
+    doc:
+      'Regular expression for the groups whose committed offsets are copied, matched against the whole id. If ' +
       'empty, none are copied.',
   }),
   'groups.exclude': key(pattern, {
@@ -57,7 +58,8 @@ export const mirrorConfig = defineConfig({
   }),
   'config.properties.exclude': key(pattern, {
     default: '',
-    doc: 'Regular expression for topic configuration keys that are not copied, so that mirrors can set their own. ' +
+    doc:
+      'Regular expression for topic configuration keys that are not copied, so that mirrors can set their own. ' +
       'It is matched against the whole key, such as retention.*',
   }),
   'sync.topic.acls.enabled': key(boolean(), {

@@ -32,14 +32,16 @@ const throttledReplicas = list(string({ pattern: /^(\*|\d+:\d+)$/, allowed: '* o
 const schemaValidation = (part: 'key' | 'value') =>
   key(enumeration(['none', 'subject', 'registered']), {
     default: 'none',
-    doc: `Rejects records whose ${part} does not begin with the id of a registered schema. With subject, the ` +
+    doc:
+      `Rejects records whose ${part} does not begin with the id of a registered schema. With subject, the ` +
       `schema must be registered under TOPIC-${part}; with registered, under any subject.`,
   });
 
 const topicKeys = {
   'cleanup.policy': key(cleanupPolicies, {
     default: ['delete'],
-    doc: 'How old records are removed. delete removes them according to retention.ms and retention.bytes; compact ' +
+    doc:
+      'How old records are removed. delete removes them according to retention.ms and retention.bytes; compact ' +
       'keeps only the latest record for each key. If empty, all records are kept.',
   }),
   'compression.gzip.level': key(integer({ min: -1, max: 9 }), {

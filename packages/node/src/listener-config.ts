@@ -65,7 +65,8 @@ export const listenerConfig = defineConfig({
   }),
   'barnabas.ssl.mode': key(enumeration(['required', 'preferred', 'allowed']), {
     default: 'required',
-    doc: 'Migrates a running cluster to TLS by setting what an SSL or SASL_SSL listener accepts and how this node ' +
+    doc:
+      'Migrates a running cluster to TLS by setting what an SSL or SASL_SSL listener accepts and how this node ' +
       'connects to listeners of the same name. required: TLS only. preferred: connects with TLS and also ' +
       'accepts plaintext. allowed: connects in plaintext and also accepts TLS.',
   }),
@@ -95,14 +96,16 @@ export const listenerConfig = defineConfig({
   'sasl.jaas.config': key(password(), {
     default: null,
     sensitive: true,
-    doc: 'JAAS configuration in Kafka’s format: `org.apache.kafka.common.security.plain.PlainLoginModule required ' +
+    doc:
+      'JAAS configuration in Kafka’s format: `org.apache.kafka.common.security.plain.PlainLoginModule required ' +
       'username="node" password="…" user_alice="…" user_node="…";`. The user_ options define the users that ' +
       'may authenticate; username and password are this node’s credentials for connecting to other nodes.',
   }),
   'barnabas.sasl.plain.users': key(password(), {
     default: null,
     sensitive: true,
-    doc: 'Users that may authenticate with PLAIN, as a shorter alternative to sasl.jaas.config: ' +
+    doc:
+      'Users that may authenticate with PLAIN, as a shorter alternative to sasl.jaas.config: ' +
       '`alice:secret,bob:hush`.',
   }),
   'sasl.oauthbearer.jwks.endpoint.url': key(string({ minLength: 1 }), {
@@ -139,7 +142,8 @@ export const listenerConfig = defineConfig({
   }),
   'sasl.kerberos.service.name': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'The Kerberos principal shared by all nodes, without its realm: barnabas/castle.example.org. GSSAPI over ' +
+    doc:
+      'The Kerberos principal shared by all nodes, without its realm: barnabas/castle.example.org. GSSAPI over ' +
       'gRPC requires the npm package kerberos. Kafka clients configure only the part before the slash, which ' +
       'is also sufficient for a listener dedicated to them. The keytab then needs a key for each host name ' +
       'they use to reach a gateway: barnabas/gateway-1.example.org.',
@@ -150,7 +154,8 @@ export const listenerConfig = defineConfig({
   }),
   'sasl.kerberos.principal.to.local.rules': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'Comma-separated rules that map a Kerberos principal to a user: RULE:[n:format](pattern)s/from/to/ or ' +
+    doc:
+      'Comma-separated rules that map a Kerberos principal to a user: RULE:[n:format](pattern)s/from/to/ or ' +
       'DEFAULT, which takes the first component. The first matching rule applies. If not set, the user is the ' +
       'principal without the keytab’s realm, so ann/admin and ann are different users.',
   }),
@@ -217,7 +222,8 @@ export const nodeConfig = defineConfig({
   }),
   'listener.security.protocol.map': key(protocolMap(), {
     default: new Map(),
-    doc: 'Maps listener names to security protocols, as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or ' +
+    doc:
+      'Maps listener names to security protocols, as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or ' +
       'SASL_SSL. A listener named after a protocol uses that protocol; any other unmapped listener uses ' +
       'PLAINTEXT.',
   }),
@@ -235,7 +241,8 @@ export const nodeConfig = defineConfig({
   }),
   'barnabas.forwarding.principals': key(list(string({ minLength: 1 }), { unique: true }), {
     default: [],
-    doc: 'Principals that may forward calls on behalf of others, such as User:gateway. List the gateways and ' +
+    doc:
+      'Principals that may forward calls on behalf of others, such as User:gateway. List the gateways and ' +
       'brokers that use authenticated listeners. If not set, every caller admitted on a node-only listener may ' +
       'forward, and barnabas.node.principals applies on other listeners.',
   }),
@@ -260,7 +267,8 @@ export const nodeConfig = defineConfig({
   }),
   'encryption.keys.location': key(string({ minLength: 1 }), {
     default: null,
-    doc: 'File with the keys that encrypt this node’s data at rest (docs/security.md#encryption-at-rest). Each ' +
+    doc:
+      'File with the keys that encrypt this node’s data at rest (docs/security.md#encryption-at-rest). Each ' +
       'line is NAME=KEY, where KEY is 32 bytes in base64. New data is encrypted with the first key. If not ' +
       'set, data is not encrypted.',
   }),
@@ -278,7 +286,8 @@ export const nodeConfig = defineConfig({
   }),
   'http.ssl.enable': key(boolean(), {
     default: false,
-    doc: 'Enables TLS on the HTTP port: console, records, schemas, metrics and probes. Plaintext requests are ' +
+    doc:
+      'Enables TLS on the HTTP port: console, records, schemas, metrics and probes. Plaintext requests are ' +
       'rejected unless barnabas.ssl.mode is preferred or allowed. Certificates and TLS versions come from ' +
       'ssl.*, or from listener.name.http.ssl.* for this port only. Callers authenticate as they do without ' +
       'TLS. With ssl.client.auth a certificate alone is also accepted, unless the gateway’s SASL listener ' +
@@ -322,7 +331,8 @@ export const nodeConfig = defineConfig({
   }),
   'max.connection.creation.rate': key(integer({ min: 1 }), {
     default: 2 ** 31 - 1,
-    doc: 'Maximum number of new connections per second, across all addresses and client listeners. Additional ' +
+    doc:
+      'Maximum number of new connections per second, across all addresses and client listeners. Additional ' +
       'connections wait. Use "barnabas configs alter --ip" to set a rate per address.',
   }),
 });

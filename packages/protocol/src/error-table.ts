@@ -175,7 +175,10 @@ export const ERRORS = Object.freeze({
   }),
   ...group('retry-if-idempotent', 'retriable', 'DEADLINE_EXCEEDED', {
     REQUEST_TIMED_OUT: [7, 'the request timed out; it may have taken effect'],
-    NOT_ENOUGH_REPLICAS_AFTER_APPEND: [20, 'the records were written, but the ISR shrank below min.insync.replicas before they were committed'],
+    NOT_ENOUGH_REPLICAS_AFTER_APPEND: [
+      20,
+      'the records were written, but the ISR shrank below min.insync.replicas before they were committed',
+    ],
   }),
   ...group('retry-if-idempotent', 'retriable', 'UNAVAILABLE', {
     NETWORK_EXCEPTION: [13, 'the connection was lost before the response; the request may have taken effect'],
@@ -204,7 +207,10 @@ export const ERRORS = Object.freeze({
     CLUSTER_AUTHORIZATION_FAILED: [31, 'the principal is not authorized for this operation on the cluster'],
     TRANSACTIONAL_ID_AUTHORIZATION_FAILED: [53, 'the principal is not authorized to use this transactional id'],
     DELEGATION_TOKEN_OWNER_MISMATCH: [63, 'the principal is neither the owner nor a renewer of this delegation token'],
-    DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: [64, 'the caller is unauthenticated, or authenticated with a delegation token'],
+    DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: [
+      64,
+      'the caller is unauthenticated, or authenticated with a delegation token',
+    ],
   }),
   ...group('stop', 'final', 'UNAUTHENTICATED', {
     ILLEGAL_SASL_STATE: [34, 'the message is unexpected at this point of the SASL exchange'],

@@ -159,8 +159,9 @@ export const brokerConfig = defineConfig(
       enumeration(['RackAwareReplicaSelector', 'org.apache.kafka.common.replica.RackAwareReplicaSelector']),
       {
         default: null,
-        doc: 'Selects the replica for consumers that set client.rack. With RackAwareReplicaSelector they read from a ' +
-      'replica in their rack; otherwise they read from the leader.',
+        doc:
+          'Selects the replica for consumers that set client.rack. With RackAwareReplicaSelector they read from a ' +
+          'replica in their rack; otherwise they read from the leader.',
       },
     ),
 
@@ -237,8 +238,9 @@ export const brokerConfig = defineConfig(
     // Groups.
     'offsets.topic.num.partitions': key(integer({ min: 1, max: 10_000 }), {
       default: 50,
-      doc: 'Number of partitions that __consumer_offsets is created with. It cannot change later, because it ' +
-      'determines each group’s coordinator.',
+      doc:
+        'Number of partitions that __consumer_offsets is created with. It cannot change later, because it ' +
+        'determines each group’s coordinator.',
     }),
     'offsets.topic.replication.factor': key(integer({ min: 1 }), {
       default: 3,
@@ -270,8 +272,9 @@ export const brokerConfig = defineConfig(
     }),
     'group.consumer.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 5000,
-      doc: 'Heartbeat interval for consumer group members. Also the maximum time that the coordinator holds a ' +
-      'heartbeat while it waits for an update to return.',
+      doc:
+        'Heartbeat interval for consumer group members. Also the maximum time that the coordinator holds a ' +
+        'heartbeat while it waits for an update to return.',
     }),
     ...groupLimitKeys,
     'group.consumer.max.size': key(integer({ min: 1 }), {
@@ -298,8 +301,9 @@ export const brokerConfig = defineConfig(
     // Transactions.
     'transaction.state.log.num.partitions': key(integer({ min: 1, max: 10_000 }), {
       default: 50,
-      doc: 'Number of partitions that __transaction_state is created with. It cannot change later, because it ' +
-      'determines each transactional id’s coordinator.',
+      doc:
+        'Number of partitions that __transaction_state is created with. It cannot change later, because it ' +
+        'determines each transactional id’s coordinator.',
     }),
     'transaction.state.log.replication.factor': key(integer({ min: 1 }), {
       default: 3,
@@ -359,8 +363,9 @@ export const brokerConfig = defineConfig(
     // Share groups.
     'share.coordinator.state.topic.num.partitions': key(integer({ min: 1, max: 10_000 }), {
       default: 50,
-      doc: 'Number of partitions that __share_group_state is created with. It cannot change later, because it ' +
-      'determines each share group’s coordinator.',
+      doc:
+        'Number of partitions that __share_group_state is created with. It cannot change later, because it ' +
+        'determines each share group’s coordinator.',
     }),
     'share.coordinator.state.topic.replication.factor': key(integer({ min: 1 }), {
       default: 3,

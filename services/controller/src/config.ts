@@ -38,9 +38,10 @@ export const controllerConfig = defineConfig(
     }),
     'cluster.id': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The cluster id. A single controller generates one for a new cluster. Multiple controllers must all be ' +
-      'given the same id, and a joining controller needs the existing cluster’s id unless its storage was ' +
-      'formatted with it.',
+      doc:
+        'The cluster id. A single controller generates one for a new cluster. Multiple controllers must all be ' +
+        'given the same id, and a joining controller needs the existing cluster’s id unless its storage was ' +
+        'formatted with it.',
     }),
     'metadata.log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of the metadata log.' }),
     'metadata.log.max.record.bytes.between.snapshots': key(integer({ min: 1024 }), {

@@ -16,12 +16,16 @@ export function registerMetrics(metrics: Metrics, runtime: ControllerRuntime): v
   const quorum = (name: string, help: string, read: (status: RaftStatus) => number) =>
     sample(name, help, () => (runtime.raft === undefined ? 0 : read(runtime.raft.status)));
   sample('active_count', '1 if this controller is active (ActiveControllerCount).', () => (runtime.isActive ? 1 : 0));
-  sample('active_broker_count', 'Registered brokers that are active (ActiveBrokerCount).', (image) => brokers(image, false));
+  sample('active_broker_count', 'Registered brokers that are active (ActiveBrokerCount).', (image) =>
+    brokers(image, false),
+  );
   sample('fenced_broker_count', 'Registered brokers that are fenced (FencedBrokerCount).', (image) =>
     brokers(image, true),
   );
   sample('global_topic_count', 'Topics in the cluster (GlobalTopicCount).', (image) => image.topics.size);
-  sample('global_partition_count', 'Partitions in the cluster (GlobalPartitionCount).', (image) => partitions(image, () => true));
+  sample('global_partition_count', 'Partitions in the cluster (GlobalPartitionCount).', (image) =>
+    partitions(image, () => true),
+  );
   sample('offline_partitions_count', 'Partitions without a leader (OfflinePartitionsCount).', (image) =>
     partitions(image, ({ leader }) => leader === NO_LEADER),
   );
@@ -59,7 +63,11 @@ export function registerMetrics(metrics: Metrics, runtime: ControllerRuntime): v
         : voters.filter(({ lastContactMs }) => lastContactMs < 0 || lastContactMs > SILENT_MS).length,
   );
   sample('committed_metadata_offset', 'First metadata offset that is not committed.', (image) => image.offset);
-  sample('metadata_followers', 'Brokers and gateways that follow the metadata log from this controller.', () => runtime.feeds.size);
+  sample(
+    'metadata_followers',
+    'Brokers and gateways that follow the metadata log from this controller.',
+    () => runtime.feeds.size,
+  );
 }
 
 function brokers(image: MetadataImage, fenced: boolean): number {

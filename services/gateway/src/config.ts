@@ -37,14 +37,15 @@ export const gatewayConfig = defineConfig(
     'http.port': key(port(), { default: 7680, doc: 'The port on which the gateway serves HTTP.' }),
     'kafka.listener': key(namedAddress(), {
       default: null,
-      doc: 'The address on which a gateway or broker serves Apache Kafka clients. Clients of a broker discover the ' +
-      'other brokers and connect directly to partition leaders; clients of a gateway see the gateways in its ' +
-      'kafka.gateway.set as brokers. SASL_SSL://host:port, SSL:// and SASL_PLAINTEXT:// select that protocol. ' +
-      'Any other NAME://host:port uses the protocol in listener.security.protocol.map and the settings of ' +
-      'listeners with that name. A bare host:port has no TLS and uses the SASL settings of the first entry of ' +
-      'gateway.listeners (or of listeners, on a broker without a gateway) that requires SASL. If there is ' +
-      'none, it accepts all clients, or no clients if those listeners require certificates. If not set, the ' +
-      'Kafka listener is disabled.',
+      doc:
+        'The address on which a gateway or broker serves Apache Kafka clients. Clients of a broker discover the ' +
+        'other brokers and connect directly to partition leaders; clients of a gateway see the gateways in its ' +
+        'kafka.gateway.set as brokers. SASL_SSL://host:port, SSL:// and SASL_PLAINTEXT:// select that protocol. ' +
+        'Any other NAME://host:port uses the protocol in listener.security.protocol.map and the settings of ' +
+        'listeners with that name. A bare host:port has no TLS and uses the SASL settings of the first entry of ' +
+        'gateway.listeners (or of listeners, on a broker without a gateway) that requires SASL. If there is ' +
+        'none, it accepts all clients, or no clients if those listeners require certificates. If not set, the ' +
+        'Kafka listener is disabled.',
     }),
     'kafka.advertised.listener': key(address(), {
       default: null,
@@ -52,12 +53,13 @@ export const gatewayConfig = defineConfig(
     }),
     'kafka.gateway.set': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'Gateways with the same value, and the same TLS setting and SASL mechanisms on kafka.listener, appear to ' +
-      'Kafka clients as the brokers of one cluster. Every client must be able to reach all of them. With none, ' +
-      'this gateway appears alone. If not set, gateways form a set when their listeners have the same name and ' +
-      'their advertised hosts differ only in the digits before the first dot (gateway-1.example.com, ' +
-      'gateway-2.example.com) or in the last part of an IP address. Loopback addresses match only within one ' +
-      'machine, and a gateway bound to all interfaces without kafka.advertised.listener appears alone.',
+      doc:
+        'Gateways with the same value, and the same TLS setting and SASL mechanisms on kafka.listener, appear to ' +
+        'Kafka clients as the brokers of one cluster. Every client must be able to reach all of them. With none, ' +
+        'this gateway appears alone. If not set, gateways form a set when their listeners have the same name and ' +
+        'their advertised hosts differ only in the digits before the first dot (gateway-1.example.com, ' +
+        'gateway-2.example.com) or in the last part of an IP address. Loopback addresses match only within one ' +
+        'machine, and a gateway bound to all interfaces without kafka.advertised.listener appears alone.',
     }),
     'group.share.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 5_000,

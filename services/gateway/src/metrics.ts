@@ -43,13 +43,21 @@ export class GatewayMetrics {
       'Produce entries that failed, by error.',
       'error',
     );
-    this.#fetchedBytes = counter('barnabas_gateway_fetched_bytes_total', 'Bytes of batches sent to consumers.', 'topic');
+    this.#fetchedBytes = counter(
+      'barnabas_gateway_fetched_bytes_total',
+      'Bytes of batches sent to consumers.',
+      'topic',
+    );
     this.#fetchFailures = counter(
       'barnabas_gateway_failed_fetches_total',
       'Fetch subscriptions and consume calls that ended with an error, by error.',
       'error',
     );
-    this.#consumedRecords = counter('barnabas_gateway_consumed_records_total', 'Decoded records sent to consumers.', 'topic');
+    this.#consumedRecords = counter(
+      'barnabas_gateway_consumed_records_total',
+      'Decoded records sent to consumers.',
+      'topic',
+    );
   }
 
   /** See ProduceMetrics of log-service. */

@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a configuration belongs to.
+// The type of resource that a configuration belongs to.
 type ConfigResourceType int32
 
 const (
@@ -29,32 +29,32 @@ const (
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_UNSPECIFIED ConfigResourceType = 0
 	// A topic, by name.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_TOPIC ConfigResourceType = 1
-	// A broker, by node id; an empty name means the default of all brokers.
+	// A broker, by node id. An empty name means the cluster-wide broker default.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_BROKER ConfigResourceType = 2
-	// A user, by name. Its keys are SCRAM-SHA-256 and SCRAM-SHA-512, each with a credential as Kafka writes it:
-	// salt=…,stored_key=…,server_key=…,iterations=…, in base64. Only IncrementalAlterConfigs takes it.
+	// A user, by name. The keys are SCRAM-SHA-256 and SCRAM-SHA-512. Each value is a credential in Kafka's format:
+	// salt=…,stored_key=…,server_key=…,iterations=…, in base64. Accepted only by IncrementalAlterConfigs.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_USER ConfigResourceType = 3
-	// The access rules of the cluster; the name is empty. A key is a rule as a JSON array: resource type, pattern type,
-	// resource name, principal, host, operation; its value is ALLOW or DENY. Only IncrementalAlterConfigs takes it;
-	// AuthorizationService lists them.
+	// The cluster's ACLs; the name is empty. Each key is an ACL as a JSON array of resource type, pattern type, resource
+	// name, principal, host and operation. Its value is ALLOW or DENY. Accepted only by IncrementalAlterConfigs;
+	// AuthorizationService lists ACLs.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_ACL ConfigResourceType = 4
-	// A link to another cluster, by name, over which topics are mirrored. It exists while it has a configuration. Only
-	// IncrementalAlterConfigs takes it; DescribeMirrors lists links.
+	// A mirroring link to another cluster, by name. A link exists as long as it has a configuration. Accepted only by
+	// IncrementalAlterConfigs; DescribeMirrors lists links.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_MIRROR ConfigResourceType = 5
-	// What callers may take of each node. The name says who, as Kafka's paths do: users/NAME, clients/ID,
-	// users/NAME/clients/ID or ips/ADDRESS, each name percent-encoded, or <default> for all that have no quota of their
-	// own. Keys: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, for ips
-	// connection_creation_rate. Only IncrementalAlterConfigs takes it; DescribeClientQuotas lists them.
+	// Client quotas, enforced per node. The name is a Kafka entity path: users/NAME, clients/ID, users/NAME/clients/ID or
+	// ips/ADDRESS. Each name is percent-encoded, or is <default> for entities without a quota of their own. The keys are
+	// producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, or
+	// connection_creation_rate for ips. Accepted only by IncrementalAlterConfigs; DescribeClientQuotas lists quotas.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_CLIENT_QUOTA ConfigResourceType = 6
-	// What is wanted of clients' metrics, by the name of the subscription (TelemetryService). Keys: metrics, interval.ms
-	// and match.
+	// A client metrics subscription, by name (see TelemetryService). The keys are metrics, interval.ms and match.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_CLIENT_METRICS ConfigResourceType = 7
-	// A consumer group, by its id, whether it exists or not. Keys: consumer.session.timeout.ms and
-	// consumer.heartbeat.interval.ms. Share groups have AlterShareGroupConfig.
+	// A consumer group, by id; the group need not exist. The keys are consumer.session.timeout.ms and
+	// consumer.heartbeat.interval.ms. For share groups, use AlterShareGroupConfig.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_GROUP ConfigResourceType = 8
-	// A tenant, by name: a team with a part of the cluster. It exists while it has a configuration, and needs
-	// metadata.version 6. Keys: prefix, users, max.topics, max.partitions, max.stored.bytes, and those of CLIENT_QUOTA, which
-	// its users share. Only IncrementalAlterConfigs takes it; DescribeTenants lists tenants.
+	// A tenant, by name: a team with its own part of the cluster. A tenant exists as long as it has a configuration, and
+	// requires metadata.version 6. The keys are prefix, users, max.topics, max.partitions, max.stored.bytes, and the
+	// CLIENT_QUOTA keys, whose quotas its users share. Accepted only by IncrementalAlterConfigs; DescribeTenants lists
+	// tenants.
 	ConfigResourceType_CONFIG_RESOURCE_TYPE_TENANT ConfigResourceType = 9
 )
 
@@ -113,23 +113,23 @@ func (ConfigResourceType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Where a value comes from, as in Kafka's DescribeConfigs, most specific first.
+// The source of a value, as in Kafka's DescribeConfigs, from most to least specific.
 type ConfigSource int32
 
 const (
-	// Not used in answers.
+	// Never sent.
 	ConfigSource_CONFIG_SOURCE_UNSPECIFIED ConfigSource = 0
 	// Set on the topic.
 	ConfigSource_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG ConfigSource = 1
-	// Set on the broker while it runs.
+	// Set dynamically on the broker.
 	ConfigSource_CONFIG_SOURCE_DYNAMIC_BROKER_CONFIG ConfigSource = 2
-	// Set for all brokers while they run.
+	// Set dynamically as the default for all brokers.
 	ConfigSource_CONFIG_SOURCE_DYNAMIC_DEFAULT_BROKER_CONFIG ConfigSource = 3
 	// From the broker's file, environment or command line.
 	ConfigSource_CONFIG_SOURCE_STATIC_BROKER_CONFIG ConfigSource = 4
-	// Built in.
+	// The built-in default.
 	ConfigSource_CONFIG_SOURCE_DEFAULT_CONFIG ConfigSource = 5
-	// Set on a subscription to clients' metrics.
+	// Set on a client metrics subscription.
 	ConfigSource_CONFIG_SOURCE_DYNAMIC_CLIENT_METRICS_CONFIG ConfigSource = 6
 	// Set on the group.
 	ConfigSource_CONFIG_SOURCE_DYNAMIC_GROUP_CONFIG ConfigSource = 7
@@ -186,19 +186,19 @@ func (ConfigSource) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{1}
 }
 
-// What to do with a key.
+// The operation to apply to a key.
 type AlterConfigOpType int32
 
 const (
 	// The same as SET.
 	AlterConfigOpType_ALTER_CONFIG_OP_TYPE_UNSPECIFIED AlterConfigOpType = 0
-	// Give it this value.
+	// Set the value.
 	AlterConfigOpType_ALTER_CONFIG_OP_TYPE_SET AlterConfigOpType = 1
-	// Back to the default.
+	// Revert to the default.
 	AlterConfigOpType_ALTER_CONFIG_OP_TYPE_DELETE AlterConfigOpType = 2
 	// Add these elements to a list.
 	AlterConfigOpType_ALTER_CONFIG_OP_TYPE_APPEND AlterConfigOpType = 3
-	// Take these elements from a list.
+	// Remove these elements from a list.
 	AlterConfigOpType_ALTER_CONFIG_OP_TYPE_SUBTRACT AlterConfigOpType = 4
 )
 
@@ -247,15 +247,15 @@ func (AlterConfigOpType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{2}
 }
 
-// Which election.
+// The type of leader election.
 type ElectionType int32
 
 const (
 	// The same as PREFERRED.
 	ElectionType_ELECTION_TYPE_UNSPECIFIED ElectionType = 0
-	// The first replica of each partition leads, if it is in sync.
+	// Elect the first replica of each partition, if it is in sync.
 	ElectionType_ELECTION_TYPE_PREFERRED ElectionType = 1
-	// Where a partition has no leader and no replica in sync, any replica that serves leads: records may be lost.
+	// If a partition has no leader and no in-sync replica, elect any live replica. Records may be lost.
 	ElectionType_ELECTION_TYPE_UNCLEAN ElectionType = 2
 )
 
@@ -300,20 +300,20 @@ func (ElectionType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{3}
 }
 
-// What to do with mirror topics.
+// An action on mirror topics.
 type MirrorAction int32
 
 const (
 	// Not allowed.
 	MirrorAction_MIRROR_ACTION_UNSPECIFIED MirrorAction = 0
-	// Stop following and take records of producers.
+	// Stop mirroring and accept writes from producers.
 	MirrorAction_MIRROR_ACTION_PROMOTE MirrorAction = 1
-	// Stop following for now. Producers stay refused.
+	// Suspend mirroring. Writes from producers are still rejected.
 	MirrorAction_MIRROR_ACTION_PAUSE MirrorAction = 2
-	// Follow again.
+	// Resume mirroring.
 	MirrorAction_MIRROR_ACTION_RESUME MirrorAction = 3
-	// Make ordinary or promoted topics follow the promoted mirrors of them in the other cluster. Records that the other
-	// cluster never had are cut off; DescribeMirrors tells how many.
+	// Make ordinary or promoted topics follow their promoted mirrors in the other cluster. Records that never reached the
+	// other cluster are truncated; DescribeMirrors reports how many.
 	MirrorAction_MIRROR_ACTION_FOLLOW MirrorAction = 4
 )
 
@@ -362,17 +362,17 @@ func (MirrorAction) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{4}
 }
 
-// How a mirror topic stands.
+// The state of a mirror topic.
 type MirrorState int32
 
 const (
 	// Never sent.
 	MirrorState_MIRROR_STATE_UNSPECIFIED MirrorState = 0
-	// It follows its source.
+	// The topic is following its source.
 	MirrorState_MIRROR_STATE_MIRRORING MirrorState = 1
-	// It has been told to wait.
+	// Mirroring is paused.
 	MirrorState_MIRROR_STATE_PAUSED MirrorState = 2
-	// It follows no more and takes records of producers.
+	// The topic no longer follows its source and accepts writes from producers.
 	MirrorState_MIRROR_STATE_PROMOTED MirrorState = 3
 )
 
@@ -419,14 +419,14 @@ func (MirrorState) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{5}
 }
 
-// Asks for new topics.
+// Requests the creation of topics.
 type CreateTopicsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The topics.
+	// The topics to create.
 	Topics []*NewTopic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Check everything and create nothing.
+	// Validate the request without applying it.
 	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -488,15 +488,15 @@ type NewTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 249 characters of a-z, A-Z, 0-9, '.', '_' and '-', and neither "." nor "..".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Partition count; absent means num.partitions. Not together with `assignments`.
+	// Partition count; absent means num.partitions. Cannot be combined with `assignments`.
 	Partitions *int32 `protobuf:"varint,2,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
-	// Replicas of each partition; absent means default.replication.factor.
+	// Number of replicas per partition; absent means default.replication.factor.
 	ReplicationFactor *int32 `protobuf:"varint,3,opt,name=replication_factor,json=replicationFactor,proto3,oneof" json:"replication_factor,omitempty"`
-	// Places replicas by hand, one entry for each partition from 0; empty means automatic placement.
+	// Manual replica placement, with one entry per partition starting at 0; empty means automatic placement.
 	Assignments []*ReplicaAssignment `protobuf:"bytes,4,rep,name=assignments,proto3" json:"assignments,omitempty"`
-	// Topic configuration that differs from the cluster's defaults.
+	// Topic configuration that overrides the cluster's defaults.
 	Configs map[string]string `protobuf:"bytes,5,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Makes it a mirror of a topic of another cluster; absent: an ordinary topic. Brokers set it.
+	// Creates the topic as a mirror of a topic in another cluster; absent for an ordinary topic. Set by brokers.
 	Mirror        *MirrorSource `protobuf:"bytes,6,opt,name=mirror,proto3,oneof" json:"mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -574,16 +574,16 @@ func (x *NewTopic) GetMirror() *MirrorSource {
 	return nil
 }
 
-// Which topic of which cluster a mirror follows.
+// The source topic of a mirror.
 type MirrorSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the link.
 	Link string `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
-	// Its name there.
+	// The topic's name in the source cluster.
 	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Its id there; empty while it is not known.
+	// The topic's id in the source cluster; empty until it is known.
 	TopicId string `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// Ids of the clusters through which its records come, the nearest last.
+	// Ids of the clusters that the records pass through, with the nearest last.
 	Clusters      []string `protobuf:"bytes,4,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -647,10 +647,10 @@ func (x *MirrorSource) GetClusters() []string {
 	return nil
 }
 
-// Where a partition's replicas go.
+// The replica placement of one partition.
 type ReplicaAssignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Broker ids, the preferred leader first.
+	// Broker ids, with the preferred leader first.
 	Replicas      []int32 `protobuf:"varint,1,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -693,14 +693,14 @@ func (x *ReplicaAssignment) GetReplicas() []int32 {
 	return nil
 }
 
-// What became of each.
+// The result for each topic.
 type CreateTopicsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*CreateTopicsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	// After how many milliseconds what was refused with THROTTLING_QUOTA_EXCEEDED may be asked for again. Absent: nothing was.
+	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -757,16 +757,16 @@ func (x *CreateTopicsResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
-// What became of one topic.
+// The result for one topic.
 type CreateTopicsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its id; empty on failure and with validate_only.
+	// Topic id; empty on failure and with validate_only.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// Its partition count.
+	// The topic's partition count.
 	Partitions int32 `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// Its replication factor.
+	// The topic's replication factor.
 	ReplicationFactor int32 `protobuf:"varint,4,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
@@ -839,10 +839,10 @@ func (x *CreateTopicsResult) GetError() *Error {
 	return nil
 }
 
-// Names tenants.
+// Requests a description of tenants.
 type DescribeTenantsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: all.
+	// Tenant names; empty means all.
 	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -885,10 +885,10 @@ func (x *DescribeTenantsRequest) GetNames() []string {
 	return nil
 }
 
-// What there is.
+// The requested tenants.
 type DescribeTenantsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Sorted by name.
 	Tenants       []*Tenant `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -934,23 +934,23 @@ func (x *DescribeTenantsResponse) GetTenants() []*Tenant {
 // A tenant.
 type Tenant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Tenant name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// How its topics, groups and transactional ids begin.
+	// The name prefix of the tenant's topics, groups and transactional ids.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Its users, without `User:`.
+	// The tenant's users, without the `User:` prefix.
 	Users []string `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
-	// What is set for it.
+	// The tenant's configuration.
 	Configs map[string]string `protobuf:"bytes,4,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Topics that it has.
+	// Number of topics.
 	Topics int32 `protobuf:"varint,5,opt,name=topics,proto3" json:"topics,omitempty"`
-	// Partitions of these, replicas not counted.
+	// Number of partitions in those topics, not counting replicas.
 	Partitions int32 `protobuf:"varint,6,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// Bytes in their logs, replicas not counted, as their leaders told within the last seconds.
+	// Bytes stored in those partitions, not counting replicas, as reported by their leaders within the last few seconds.
 	StoredBytes int64 `protobuf:"varint,7,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
-	// Bytes a second that were written to them in the last half minute.
+	// Bytes per second written to the tenant's topics over the last 30 seconds.
 	WriteRate float64 `protobuf:"fixed64,8,opt,name=write_rate,json=writeRate,proto3" json:"write_rate,omitempty"`
-	// Bytes a second that consumers have read of them.
+	// Bytes per second read from the tenant's topics by consumers.
 	ReadRate      float64 `protobuf:"fixed64,9,opt,name=read_rate,json=readRate,proto3" json:"read_rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1049,12 +1049,12 @@ func (x *Tenant) GetReadRate() float64 {
 	return 0
 }
 
-// Asks for topics to go.
+// Requests the deletion of topics.
 type DeleteTopicsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Their names.
+	// Topic names.
 	Names []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1104,14 +1104,14 @@ func (x *DeleteTopicsRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// What became of each.
+// The result for each topic.
 type DeleteTopicsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*DeleteTopicsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	// After how many milliseconds what was refused with THROTTLING_QUOTA_EXCEEDED may be asked for again. Absent: nothing was.
+	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1168,12 +1168,12 @@ func (x *DeleteTopicsResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
-// What became of one.
+// The result for one topic.
 type DeleteTopicsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The id of the topic deleted; empty on failure.
+	// The id of the deleted topic; empty on failure.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
@@ -1232,14 +1232,14 @@ func (x *DeleteTopicsResult) GetError() *Error {
 	return nil
 }
 
-// Asks for more partitions.
+// Requests additional partitions.
 type CreatePartitionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One entry a topic.
+	// One entry per topic.
 	Topics []*NewPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Check everything and change nothing.
+	// Validate the request without applying it.
 	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1301,9 +1301,9 @@ type NewPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The partition count wanted, greater than today's.
+	// The new partition count, which must exceed the current one.
 	TotalCount int32 `protobuf:"varint,2,opt,name=total_count,json=totalCount,proto3" json:"total_count,omitempty"`
-	// Places the new partitions by hand; empty means automatic placement.
+	// Manual replica placement for the new partitions; empty means automatic placement.
 	Assignments   []*ReplicaAssignment `protobuf:"bytes,3,rep,name=assignments,proto3" json:"assignments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1360,14 +1360,14 @@ func (x *NewPartitions) GetAssignments() []*ReplicaAssignment {
 	return nil
 }
 
-// What became of each.
+// The result for each topic.
 type CreatePartitionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*CreatePartitionsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	// After how many milliseconds what was refused with THROTTLING_QUOTA_EXCEEDED may be asked for again. Absent: nothing was.
+	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1424,7 +1424,7 @@ func (x *CreatePartitionsResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
-// What became of one.
+// The result for one topic.
 type CreatePartitionsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
@@ -1479,12 +1479,12 @@ func (x *CreatePartitionsResult) GetError() *Error {
 	return nil
 }
 
-// Names a configuration.
+// Identifies a configurable resource.
 type ConfigResource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its kind.
+	// The resource type.
 	Type ConfigResourceType `protobuf:"varint,1,opt,name=type,proto3,enum=barnabas.v1.ConfigResourceType" json:"type,omitempty"`
-	// Topic name, node id, or what the kind says.
+	// The topic name, node id or other name, depending on the type.
 	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1534,12 +1534,12 @@ func (x *ConfigResource) GetName() string {
 	return ""
 }
 
-// Asks for configurations.
+// Requests the configuration of resources.
 type DescribeConfigsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
+	// The resources to describe.
 	Resources []*ConfigResource `protobuf:"bytes,1,rep,name=resources,proto3" json:"resources,omitempty"`
-	// Only these keys; empty means all.
+	// The keys to return; empty means all.
 	Keys          []string `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1589,10 +1589,10 @@ func (x *DescribeConfigsRequest) GetKeys() []string {
 	return nil
 }
 
-// Configurations.
+// The configuration of each resource.
 type DescribeConfigsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results       []*DescribeConfigsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1635,12 +1635,12 @@ func (x *DescribeConfigsResponse) GetResults() []*DescribeConfigsResult {
 	return nil
 }
 
-// One configuration.
+// The configuration of one resource.
 type DescribeConfigsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whose.
+	// The resource.
 	Resource *ConfigResource `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	// By key.
+	// Sorted by key.
 	Entries []*ConfigEntry `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
@@ -1699,25 +1699,24 @@ func (x *DescribeConfigsResult) GetError() *Error {
 	return nil
 }
 
-// One key.
+// One configuration entry.
 type ConfigEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The configuration key.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Its value as text; empty for sensitive ones.
+	// The value as text; empty for sensitive keys.
 	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// Where the value comes from.
+	// The source of the value.
 	Source ConfigSource `protobuf:"varint,3,opt,name=source,proto3,enum=barnabas.v1.ConfigSource" json:"source,omitempty"`
-	// Can be set only at start.
+	// The key can be set only at startup.
 	ReadOnly bool `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
-	// A secret.
+	// The value is a secret.
 	Sensitive bool `protobuf:"varint,5,opt,name=sensitive,proto3" json:"sensitive,omitempty"`
-	// One sentence on what it does.
+	// A one-sentence description of the key.
 	Documentation string `protobuf:"bytes,6,opt,name=documentation,proto3" json:"documentation,omitempty"`
-	// What values it has, as Kafka calls it: BOOLEAN, STRING, INT, LONG, DOUBLE, LIST or PASSWORD. Absent: an earlier release
-	// has answered.
+	// The value's type, by Kafka's name: BOOLEAN, STRING, INT, LONG, DOUBLE, LIST or PASSWORD. Absent from older servers.
 	Type *string `protobuf:"bytes,7,opt,name=type,proto3,oneof" json:"type,omitempty"`
-	// Absent: an earlier release has answered.
+	// All sources that define a value for the key. Absent from older servers.
 	Synonyms      *ConfigSynonyms `protobuf:"bytes,8,opt,name=synonyms,proto3,oneof" json:"synonyms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1809,10 +1808,10 @@ func (x *ConfigEntry) GetSynonyms() *ConfigSynonyms {
 	return nil
 }
 
-// The places that have a value for a key.
+// The sources that define a value for a key.
 type ConfigSynonyms struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The one that counts comes first; each of the others counts once those before it are taken back.
+	// In order of precedence. The first is in effect; each later one takes effect if those before it are removed.
 	Places        []*ConfigSynonym `protobuf:"bytes,1,rep,name=places,proto3" json:"places,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1855,14 +1854,14 @@ func (x *ConfigSynonyms) GetPlaces() []*ConfigSynonym {
 	return nil
 }
 
-// A value for a key in one place.
+// The value of a key in one source.
 type ConfigSynonym struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key's name there: log.retention.ms on a broker, for retention.ms of a topic.
+	// The key's name in that source. For example, a topic's retention.ms is log.retention.ms on a broker.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// As text; empty for sensitive ones.
+	// The value as text; empty for sensitive keys.
 	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// The place.
+	// The source of the value.
 	Source        ConfigSource `protobuf:"varint,3,opt,name=source,proto3,enum=barnabas.v1.ConfigSource" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1919,12 +1918,12 @@ func (x *ConfigSynonym) GetSource() ConfigSource {
 	return ConfigSource_CONFIG_SOURCE_UNSPECIFIED
 }
 
-// Asks for changes.
+// Requests configuration changes.
 type IncrementalAlterConfigsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each resource's changes stand or fall together.
+	// The changes to each resource are applied atomically.
 	Resources []*AlterConfigsResource `protobuf:"bytes,1,rep,name=resources,proto3" json:"resources,omitempty"`
-	// Check everything and change nothing.
+	// Validate the request without applying it.
 	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1974,12 +1973,12 @@ func (x *IncrementalAlterConfigsRequest) GetValidateOnly() bool {
 	return false
 }
 
-// Changes to one configuration.
+// Changes to the configuration of one resource.
 type AlterConfigsResource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whose.
+	// The resource to change.
 	Resource *ConfigResource `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	// Each key at most once.
+	// Each key may appear at most once.
 	Ops           []*AlterConfigOp `protobuf:"bytes,2,rep,name=ops,proto3" json:"ops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2032,11 +2031,11 @@ func (x *AlterConfigsResource) GetOps() []*AlterConfigOp {
 // A change to one key.
 type AlterConfigOp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The configuration key.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// What to do; default SET.
+	// The operation. Default: SET.
 	Type AlterConfigOpType `protobuf:"varint,2,opt,name=type,proto3,enum=barnabas.v1.AlterConfigOpType" json:"type,omitempty"`
-	// The value, or list elements with commas between; ignored by DELETE.
+	// The value, or comma-separated list elements. Ignored by DELETE.
 	Value         string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2093,12 +2092,12 @@ func (x *AlterConfigOp) GetValue() string {
 	return ""
 }
 
-// What became of each.
+// The result for each resource.
 type IncrementalAlterConfigsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*IncrementalAlterConfigsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2148,10 +2147,10 @@ func (x *IncrementalAlterConfigsResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
-// What became of one resource's changes.
+// The result for one resource.
 type IncrementalAlterConfigsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whose.
+	// The resource.
 	Resource *ConfigResource `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
@@ -2203,14 +2202,14 @@ func (x *IncrementalAlterConfigsResult) GetError() *Error {
 	return nil
 }
 
-// Asks for reassignments.
+// Starts or cancels reassignments.
 type AlterPartitionReassignmentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each stands or falls alone; a partition at most once.
+	// Each succeeds or fails independently. A partition may appear at most once.
 	Partitions []*PartitionReassignment `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs int32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// Refuse (INVALID_REPLICATION_FACTOR) what would change the number of a partition's replicas (KIP-860).
+	// Reject reassignments that would change a partition's replication factor, with INVALID_REPLICATION_FACTOR (KIP-860).
 	ForbidReplicationFactorChange bool `protobuf:"varint,3,opt,name=forbid_replication_factor_change,json=forbidReplicationFactorChange,proto3" json:"forbid_replication_factor_change,omitempty"`
 	unknownFields                 protoimpl.UnknownFields
 	sizeCache                     protoimpl.SizeCache
@@ -2267,14 +2266,14 @@ func (x *AlterPartitionReassignmentsRequest) GetForbidReplicationFactorChange() 
 	return false
 }
 
-// Where a partition's replicas are to be.
+// The target replicas of a partition.
 type PartitionReassignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Broker ids, the preferred leader first; empty cancels the reassignment under way
+	// Broker ids, with the preferred leader first. An empty list cancels the ongoing reassignment
 	// (NO_REASSIGNMENT_IN_PROGRESS if there is none).
 	Replicas      []int32 `protobuf:"varint,3,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2332,12 +2331,12 @@ func (x *PartitionReassignment) GetReplicas() []int32 {
 	return nil
 }
 
-// What became of each.
+// The result for each partition.
 type AlterPartitionReassignmentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*PartitionReassignmentResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2387,12 +2386,12 @@ func (x *AlterPartitionReassignmentsResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
-// What became of one.
+// The result for one partition.
 type PartitionReassignmentResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
@@ -2451,12 +2450,12 @@ func (x *PartitionReassignmentResult) GetError() *Error {
 	return nil
 }
 
-// Names partitions of a topic.
+// A selection of one topic's partitions.
 type TopicPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0; empty means all.
+	// Partition numbers, starting at 0; empty means all.
 	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2506,10 +2505,10 @@ func (x *TopicPartitions) GetPartitions() []int32 {
 	return nil
 }
 
-// Asks for reassignments under way.
+// Requests the ongoing reassignments.
 type ListPartitionReassignmentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only of these; empty means all.
+	// The partitions to report on; empty means all.
 	Topics        []*TopicPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2552,10 +2551,10 @@ func (x *ListPartitionReassignmentsRequest) GetTopics() []*TopicPartitions {
 	return nil
 }
 
-// Reassignments under way.
+// The ongoing reassignments.
 type ListPartitionReassignmentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By topic and partition.
+	// Sorted by topic and partition.
 	Reassignments []*OngoingReassignment `protobuf:"bytes,1,rep,name=reassignments,proto3" json:"reassignments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2598,18 +2597,18 @@ func (x *ListPartitionReassignmentsResponse) GetReassignments() []*OngoingReassi
 	return nil
 }
 
-// A reassignment under way.
+// An ongoing reassignment.
 type OngoingReassignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// All broker ids that hold a replica now, those coming and those going included.
+	// Broker ids of all current replicas, including those being added and removed.
 	Replicas []int32 `protobuf:"varint,3,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
-	// Those that are coming.
+	// The replicas being added.
 	AddingReplicas []int32 `protobuf:"varint,4,rep,packed,name=adding_replicas,json=addingReplicas,proto3" json:"adding_replicas,omitempty"`
-	// Those that go when all that are coming are in sync.
+	// The replicas that will be removed once all added replicas are in sync.
 	RemovingReplicas []int32 `protobuf:"varint,5,rep,packed,name=removing_replicas,json=removingReplicas,proto3" json:"removing_replicas,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -2680,14 +2679,14 @@ func (x *OngoingReassignment) GetRemovingReplicas() []int32 {
 	return nil
 }
 
-// Asks for elections.
+// Requests leader elections.
 type ElectLeadersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which election.
+	// The type of leader election.
 	Type ElectionType `protobuf:"varint,1,opt,name=type,proto3,enum=barnabas.v1.ElectionType" json:"type,omitempty"`
-	// Of these partitions; empty means all.
+	// The partitions to elect leaders for; empty means all.
 	Topics []*TopicPartitions `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2744,12 +2743,12 @@ func (x *ElectLeadersRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// What became of each.
+// The result for each partition.
 type ElectLeadersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of every partition named; without names, of those that changed or failed.
+	// One result per requested partition. If the request named none, only partitions that changed or failed are listed.
 	Results []*ElectLeadersResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2799,14 +2798,14 @@ func (x *ElectLeadersResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
-// What became of one.
+// The result for one partition.
 type ElectLeadersResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Broker id of the leader now, or -1.
+	// Broker id of the current leader, or -1.
 	Leader int32 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE,
 	// UNKNOWN_TOPIC_OR_PARTITION; absent on success.
@@ -2873,10 +2872,10 @@ func (x *ElectLeadersResult) GetError() *Error {
 	return nil
 }
 
-// Asks how far replicas are.
+// Requests the replication progress of partitions.
 type DescribeReplicasRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of these partitions; empty means all.
+	// The partitions to describe; empty means all.
 	Topics        []*TopicPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2919,10 +2918,10 @@ func (x *DescribeReplicasRequest) GetTopics() []*TopicPartitions {
 	return nil
 }
 
-// How far replicas are.
+// The replication progress of each partition.
 type DescribeReplicasResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By topic and partition.
+	// Sorted by topic and partition.
 	Results       []*DescribeReplicasResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2970,28 +2969,28 @@ type DescribeReplicasResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Broker id of the leader that answered, or -1.
+	// Broker id of the leader that responded, or -1.
 	Leader int32 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Its leader epoch.
+	// The leader's epoch.
 	LeaderEpoch int32 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// First offset that the leader has.
+	// The leader's log start offset.
 	LogStartOffset int64 `protobuf:"varint,5,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
-	// First offset that is not committed.
+	// The first uncommitted offset.
 	HighWatermark int64 `protobuf:"varint,6,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
-	// First offset that the leader does not have.
+	// The leader's log end offset: the offset of the next record.
 	LogEndOffset int64 `protobuf:"varint,7,opt,name=log_end_offset,json=logEndOffset,proto3" json:"log_end_offset,omitempty"`
 	// In the order of the partition's replicas.
 	Replicas []*ReplicaState `protobuf:"bytes,8,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// LEADER_NOT_AVAILABLE and others; absent on success.
 	Error *Error `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
-	// How the partition follows its source; absent where it is no mirror.
+	// Mirroring progress; absent unless the partition is a mirror.
 	Mirror *MirrorProgress `protobuf:"bytes,10,opt,name=mirror,proto3,oneof" json:"mirror,omitempty"`
-	// Bytes in the leader's log; absent where they are unknown.
+	// Size of the leader's log in bytes; absent if unknown.
 	SizeBytes *int64 `protobuf:"varint,11,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
-	// Why the partition takes no records although it can be read: the disk of its leader is full. Absent if it does, and
-	// with `error`.
+	// Set if the partition is readable but rejects writes because its leader's disk is full. Absent if it accepts writes,
+	// or if `error` is set.
 	WriteError    *Error `protobuf:"bytes,12,opt,name=write_error,json=writeError,proto3,oneof" json:"write_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3111,16 +3110,16 @@ func (x *DescribeReplicasResult) GetWriteError() *Error {
 	return nil
 }
 
-// How far a mirror partition is, as its leader knows it.
+// The progress of a mirror partition, as seen by its leader.
 type MirrorProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// High watermark at the source as last heard; -1 if it has not answered.
+	// The source's last known high watermark; -1 if the source has not responded.
 	SourceEndOffset int64 `protobuf:"varint,1,opt,name=source_end_offset,json=sourceEndOffset,proto3" json:"source_end_offset,omitempty"`
-	// Records that the source has and the mirror has not; -1 if unknown.
+	// Number of records by which the mirror lags behind the source; -1 if unknown.
 	Lag int64 `protobuf:"varint,2,opt,name=lag,proto3" json:"lag,omitempty"`
-	// Milliseconds since the mirror last had everything that the source had; 0 while it has, -1 if it never had.
+	// Milliseconds since the mirror was last caught up with the source; 0 while it is caught up, -1 if it never was.
 	LagMs int64 `protobuf:"varint,3,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
-	// What keeps it from following; absent if nothing does.
+	// The error that is blocking mirroring, if any.
 	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3184,18 +3183,18 @@ func (x *MirrorProgress) GetError() *Error {
 	return nil
 }
 
-// A replica, as its leader knows it.
+// The state of a replica, as seen by the partition's leader.
 type ReplicaState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where it is.
+	// The broker that hosts the replica.
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// First offset that it does not have on disk; -1 if it has not spoken to this leader.
+	// The first offset that the replica does not have on disk; -1 if it has not contacted this leader.
 	LogEndOffset int64 `protobuf:"varint,2,opt,name=log_end_offset,json=logEndOffset,proto3" json:"log_end_offset,omitempty"`
-	// Records that the leader has and it has not; -1 if unknown.
+	// Number of records by which the replica lags behind the leader; -1 if unknown.
 	Lag int64 `protobuf:"varint,3,opt,name=lag,proto3" json:"lag,omitempty"`
-	// Milliseconds since it last had everything that the leader had; 0 for the leader, -1 if never.
+	// Milliseconds since the replica was last caught up with the leader; 0 for the leader, -1 if it never was.
 	CaughtUpMs int64 `protobuf:"varint,4,opt,name=caught_up_ms,json=caughtUpMs,proto3" json:"caught_up_ms,omitempty"`
-	// In sync.
+	// Whether the replica is in the ISR.
 	InSync        bool `protobuf:"varint,5,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3266,14 +3265,14 @@ func (x *ReplicaState) GetInSync() bool {
 	return false
 }
 
-// Asks for a broker to be emptied.
+// Starts or cancels the decommissioning of a broker.
 type DecommissionBrokerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// node.id.
+	// The broker's node.id.
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// Take it back: the broker may get replicas again, and moves under way are cancelled.
+	// Cancel the decommissioning: the broker can be assigned replicas again, and ongoing moves are cancelled.
 	Cancel bool `protobuf:"varint,2,opt,name=cancel,proto3" json:"cancel,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3330,14 +3329,14 @@ func (x *DecommissionBrokerRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// How far it is.
+// The progress of the decommissioning.
 type DecommissionBrokerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Partitions that still have a replica on the broker.
 	RemainingPartitions int32 `protobuf:"varint,1,opt,name=remaining_partitions,json=remainingPartitions,proto3" json:"remaining_partitions,omitempty"`
-	// Partitions that cannot leave it, because no other broker may take a replica; each with the reason.
+	// Partitions that cannot be moved because no other broker can take the replica, each with the reason.
 	Stuck []*PartitionReassignmentResult `protobuf:"bytes,2,rep,name=stuck,proto3" json:"stuck,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,3,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3394,12 +3393,12 @@ func (x *DecommissionBrokerResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
-// Asks for a broker to be forgotten.
+// Requests the removal of a broker's registration.
 type UnregisterBrokerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// node.id.
+	// The broker's node.id.
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3449,11 +3448,11 @@ func (x *UnregisterBrokerRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// It is forgotten. INVALID_REQUEST while it runs or holds replicas, BROKER_ID_NOT_REGISTERED if
-// there is none.
+// The broker is unregistered. The call fails with INVALID_REQUEST while the broker is running or hosts replicas, and
+// with BROKER_ID_NOT_REGISTERED if it is unknown.
 type UnregisterBrokerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Metadata at or past this offset shows the change, on any node.
+	// The change is visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3496,7 +3495,7 @@ func (x *UnregisterBrokerResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
-// Asks about the quorum.
+// Requests a description of the controller quorum.
 type DescribeQuorumRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3533,22 +3532,22 @@ func (*DescribeQuorumRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{48}
 }
 
-// The quorum.
+// The state of the controller quorum.
 type DescribeQuorumResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster's id.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Node id of the leader.
 	LeaderId int32 `protobuf:"varint,2,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	// Raft term, Kafka's leader epoch.
+	// The Raft term, which Kafka calls the leader epoch.
 	LeaderEpoch int64 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// First log offset that is not committed. Offsets here are those of the Raft log, not metadata offsets.
+	// The first uncommitted log offset. Offsets in this message are Raft log offsets, not metadata offsets.
 	HighWatermark int64 `protobuf:"varint,4,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	// Last log offset in the leader's newest snapshot; 0 if there is none.
 	SnapshotOffset int64 `protobuf:"varint,5,opt,name=snapshot_offset,json=snapshotOffset,proto3" json:"snapshot_offset,omitempty"`
-	// Those who vote.
+	// The voting controllers.
 	Voters []*QuorumReplica `protobuf:"bytes,6,rep,name=voters,proto3" json:"voters,omitempty"`
-	// Those who follow without a vote.
+	// The controllers that replicate the log without voting.
 	Observers     []*QuorumReplica `protobuf:"bytes,7,rep,name=observers,proto3" json:"observers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3633,20 +3632,20 @@ func (x *DescribeQuorumResponse) GetObservers() []*QuorumReplica {
 	return nil
 }
 
-// A controller, as the quorum's leader knows it.
+// A controller, as seen by the quorum leader.
 type QuorumReplica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// node.id.
+	// The controller's node.id.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Names its metadata directory: a controller with a new disk is another voter. A UUID in base64url.
+	// The id of its metadata directory, a UUID in base64url. A controller with a new disk counts as a different voter.
 	DirectoryId string `protobuf:"bytes,2,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
-	// Where the other controllers reach it.
+	// The host at which the other controllers reach it.
 	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
-	// Where the other controllers reach it.
+	// The port at which the other controllers reach it.
 	Port int32 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
-	// First log offset that it does not have on disk; -1 if unknown.
+	// The first log offset that the controller does not have on disk; -1 if unknown.
 	LogEndOffset int64 `protobuf:"varint,5,opt,name=log_end_offset,json=logEndOffset,proto3" json:"log_end_offset,omitempty"`
-	// Entries that the leader has and it has not; -1 if unknown.
+	// Number of entries by which it lags behind the leader; -1 if unknown.
 	Lag int64 `protobuf:"varint,6,opt,name=lag,proto3" json:"lag,omitempty"`
 	// Milliseconds since the leader last heard from it; 0 for the leader, -1 if never.
 	LastContactMs int64 `protobuf:"varint,7,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`
@@ -3733,19 +3732,19 @@ func (x *QuorumReplica) GetLastContactMs() int64 {
 	return 0
 }
 
-// Asks for another voter.
+// Requests the addition of a voter.
 type AddVoterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its node.id.
+	// The controller's node.id.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Its directory id, which it prints when its disk is formatted and DescribeQuorum lists; empty means
-	// the observer of that id that is there now.
+	// The controller's directory id, which it prints when its disk is formatted and which DescribeQuorum lists. Empty
+	// means the current observer with this node.id.
 	DirectoryId string `protobuf:"bytes,2,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
-	// Where the other controllers reach it; empty means where it says itself.
+	// The host at which the other controllers reach it; empty means its advertised address.
 	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
-	// Where the other controllers reach it.
+	// The port at which the other controllers reach it.
 	Port int32 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
-	// How long to wait for it to catch up and for the change, in milliseconds; 0 means 30,000.
+	// How long to wait for the controller to catch up and for the change to commit, in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3816,7 +3815,7 @@ func (x *AddVoterRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// It votes. DUPLICATE_VOTER if it did already.
+// The controller is now a voter. The call fails with DUPLICATE_VOTER if it already was.
 type AddVoterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3853,14 +3852,14 @@ func (*AddVoterResponse) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{52}
 }
 
-// Asks for a voter less.
+// Requests the removal of a voter.
 type RemoveVoterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its node.id.
+	// The controller's node.id.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Its directory id; empty means whichever voter has that node.id.
+	// The controller's directory id; empty means the voter with this node.id.
 	DirectoryId string `protobuf:"bytes,2,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3917,7 +3916,8 @@ func (x *RemoveVoterRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// It votes no more. VOTER_NOT_FOUND if it did not; INVALID_REQUEST for the last one.
+// The controller is no longer a voter. The call fails with VOTER_NOT_FOUND if it was not one, and with INVALID_REQUEST
+// if it is the last voter.
 type RemoveVoterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3954,12 +3954,12 @@ func (*RemoveVoterResponse) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{54}
 }
 
-// Asks for another leader of the quorum.
+// Requests a transfer of quorum leadership.
 type TransferQuorumLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// node.id of the voter that is to lead; -1 means the one that is furthest.
+	// The node.id of the new leader; -1 means the most up-to-date voter.
 	To int32 `protobuf:"varint,1,opt,name=to,proto3" json:"to,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4009,10 +4009,10 @@ func (x *TransferQuorumLeadershipRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// It leads, or has at least been told to.
+// The target voter has become the leader, or has at least been asked to.
 type TransferQuorumLeadershipResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// node.id of the leader now.
+	// The node.id of the current leader.
 	LeaderId      int32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4055,7 +4055,7 @@ func (x *TransferQuorumLeadershipResponse) GetLeaderId() int32 {
 	return 0
 }
 
-// Asks about features.
+// Requests the feature levels.
 type DescribeFeaturesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4092,10 +4092,10 @@ func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
 }
 
-// Features.
+// The cluster's features.
 type DescribeFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Sorted by name.
 	Features      []*Feature `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4141,9 +4141,9 @@ func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
 // A feature.
 type Feature struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name: `metadata.version` and others.
+	// Feature name, such as `metadata.version`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its level now; 0 means off.
+	// The current level; 0 means disabled.
 	Level int32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
 	// Lowest level that the active controller supports.
 	MinSupported int32 `protobuf:"varint,3,opt,name=min_supported,json=minSupported,proto3" json:"min_supported,omitempty"`
@@ -4211,14 +4211,14 @@ func (x *Feature) GetMaxSupported() int32 {
 	return 0
 }
 
-// Asks for other levels.
+// Requests changes to feature levels.
 type UpdateFeaturesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// All or none.
+	// The updates, which are applied atomically.
 	Updates []*FeatureUpdate `protobuf:"bytes,1,rep,name=updates,proto3" json:"updates,omitempty"`
-	// Check everything and change nothing.
+	// Validate the request without applying it.
 	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4275,14 +4275,14 @@ func (x *UpdateFeaturesRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// Another level of a feature.
+// A change to one feature's level.
 type FeatureUpdate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Feature name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The level wanted; 0 means off.
+	// The new level; 0 means disabled.
 	Level int32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
-	// Allow a lower level than now.
+	// Allow a level below the current one.
 	AllowDowngrade bool `protobuf:"varint,3,opt,name=allow_downgrade,json=allowDowngrade,proto3" json:"allow_downgrade,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -4339,10 +4339,11 @@ func (x *FeatureUpdate) GetAllowDowngrade() bool {
 	return false
 }
 
-// They hold. FEATURE_UPDATE_FAILED if a node does not support a level, or for a downgrade that was not allowed.
+// The new levels are in effect. The call fails with FEATURE_UPDATE_FAILED if a node does not support a level, or if a
+// downgrade was not allowed.
 type UpdateFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -4390,11 +4391,11 @@ type AlterMirrorsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the link.
 	Link string `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
-	// Names in this cluster; empty: all topics of the link. FOLLOW needs them.
+	// Topic names in this cluster; empty means all topics of the link. Required for FOLLOW.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// What to do.
+	// The action to take.
 	Action MirrorAction `protobuf:"varint,3,opt,name=action,proto3,enum=barnabas.v1.MirrorAction" json:"action,omitempty"`
-	// How long to wait, in milliseconds; 0 means 30,000.
+	// Timeout in milliseconds; 0 means 30,000.
 	TimeoutMs     int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4458,12 +4459,12 @@ func (x *AlterMirrorsRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
-// What became of each topic.
+// The result for each topic.
 type AlterMirrorsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*AlterMirrorsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Metadata at or past this offset shows the changes, on any node.
+	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -4513,12 +4514,12 @@ func (x *AlterMirrorsResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
-// What became of one topic.
+// The result for one topic.
 type AlterMirrorsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// UNKNOWN_TOPIC_OR_PARTITION; INVALID_REQUEST where the topic is in another state; absent on success.
+	// Absent on success. UNKNOWN_TOPIC_OR_PARTITION, or INVALID_REQUEST if the topic's state does not allow the action.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4568,10 +4569,10 @@ func (x *AlterMirrorsResult) GetError() *Error {
 	return nil
 }
 
-// Asks for links and mirror topics.
+// Requests links and mirror topics.
 type DescribeMirrorsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names of links; empty: all.
+	// Link names; empty means all.
 	Links         []string `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4614,12 +4615,12 @@ func (x *DescribeMirrorsRequest) GetLinks() []string {
 	return nil
 }
 
-// Links and topics.
+// The requested links and their topics.
 type DescribeMirrorsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In order of names.
+	// Sorted by name.
 	Links []*MirrorLink `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`
-	// In order of names; also promoted topics of links that are gone, where all links are asked for.
+	// Sorted by name. If all links were requested, this includes promoted topics of deleted links.
 	Topics        []*MirrorTopic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4672,18 +4673,18 @@ func (x *DescribeMirrorsResponse) GetTopics() []*MirrorTopic {
 // A link to another cluster.
 type MirrorLink struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Link name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As it was set. It holds no secrets: those are in files.
+	// The configuration as it was set. It contains no secrets, which are kept in files.
 	Configs map[string]string `protobuf:"bytes,2,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Broker that looks for new topics, settings and group positions; -1 while none serves.
+	// The broker that polls the source for new topics, configuration and group offsets; -1 if no broker is available.
 	CoordinatorId int32 `protobuf:"varint,3,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
-	// Id of the other cluster; empty until it has answered.
+	// Id of the source cluster; empty until it has responded.
 	SourceClusterId string `protobuf:"bytes,4,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
-	// What was wrong at the coordinator's last look at the other cluster; empty if nothing was.
+	// Problems found in the coordinator's last poll of the source cluster; empty if there were none.
 	Problems []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
-	// Milliseconds since the look whose committed offsets are all copied: later commits may not be here. -1: none yet, or
-	// the link copies none.
+	// Milliseconds since the last poll whose committed offsets were all copied. Later commits may be missing in this
+	// cluster. -1 if there has been no such poll, or if the link does not copy offsets.
 	CommitsAgeMs  *int64 `protobuf:"varint,6,opt,name=commits_age_ms,json=commitsAgeMs,proto3,oneof" json:"commits_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4764,15 +4765,15 @@ func (x *MirrorLink) GetCommitsAgeMs() int64 {
 // A topic that is, or was, a mirror.
 type MirrorTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name in this cluster.
+	// The topic's name in this cluster.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Its id in this cluster.
+	// The topic's id in this cluster.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// What it follows, or followed.
+	// The topic's current or former source.
 	Source *MirrorSource `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// Whether it does now.
+	// The mirroring state.
 	State MirrorState `protobuf:"varint,4,opt,name=state,proto3,enum=barnabas.v1.MirrorState" json:"state,omitempty"`
-	// One for each partition, from 0.
+	// One entry per partition, starting at 0.
 	Partitions    []*MirrorPartition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4843,18 +4844,19 @@ func (x *MirrorTopic) GetPartitions() []*MirrorPartition {
 	return nil
 }
 
-// What is remembered of a mirror partition.
+// The stored state of a mirror partition.
 type MirrorPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The source's leader epochs and where their first batches begin here, the oldest first; the newest 32.
+	// The source's 32 most recent leader epochs, oldest first, each with the offset of its first batch in this partition.
 	SourceEpochs []*SourceEpoch `protobuf:"bytes,1,rep,name=source_epochs,json=sourceEpochs,proto3" json:"source_epochs,omitempty"`
-	// The leader epoch in which it first took records of producers after it was promoted; -1: it was not.
+	// The leader epoch in which the partition first accepted writes after its promotion; -1 if it has not been promoted.
 	PromotedLeaderEpoch int32 `protobuf:"varint,2,opt,name=promoted_leader_epoch,json=promotedLeaderEpoch,proto3" json:"promoted_leader_epoch,omitempty"`
-	// Where it was last cut because the source had other records; -1: never.
+	// The offset to which the partition was last truncated because it diverged from the source; -1 if never.
 	CutOffset int64 `protobuf:"varint,3,opt,name=cut_offset,json=cutOffset,proto3" json:"cut_offset,omitempty"`
-	// Where it ended before that cut; -1: never.
+	// The log end offset before that truncation; -1 if never truncated.
 	CutEndOffset int64 `protobuf:"varint,4,opt,name=cut_end_offset,json=cutEndOffset,proto3" json:"cut_end_offset,omitempty"`
-	// The leader epoch that began with that cut: tells two cuts apart. -1: never.
+	// The leader epoch that started with that truncation, which distinguishes one truncation from another; -1 if never
+	// truncated.
 	CutLeaderEpoch *int32 `protobuf:"varint,5,opt,name=cut_leader_epoch,json=cutLeaderEpoch,proto3,oneof" json:"cut_leader_epoch,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -4928,9 +4930,9 @@ func (x *MirrorPartition) GetCutLeaderEpoch() int32 {
 // A leader epoch of the source.
 type SourceEpoch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As batch headers have it there.
+	// The epoch, as it appears in the source's batch headers.
 	LeaderEpoch int32 `protobuf:"varint,1,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// Of the first batch of that epoch.
+	// Offset of the epoch's first batch.
 	StartOffset   int64 `protobuf:"varint,2,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4980,12 +4982,12 @@ func (x *SourceEpoch) GetStartOffset() int64 {
 	return 0
 }
 
-// Asks for quotas.
+// Requests client quotas.
 type DescribeClientQuotasRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only quotas whose entity matches all of these; empty: all quotas.
+	// Return only quotas whose entity matches all of these filters; empty means all quotas.
 	Filters []*ClientQuotaFilter `protobuf:"bytes,1,rep,name=filters,proto3" json:"filters,omitempty"`
-	// Only those whose entity has no parts but the ones filtered for.
+	// Return only entities that have no components other than those in the filters.
 	Strict        bool `protobuf:"varint,2,opt,name=strict,proto3" json:"strict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5035,12 +5037,12 @@ func (x *DescribeClientQuotasRequest) GetStrict() bool {
 	return false
 }
 
-// Matches one part of an entity.
+// Matches one component of a quota entity.
 type ClientQuotaFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// `user`, `client-id` or `ip`. INVALID_REQUEST for another one, or one that is given twice.
+	// `user`, `client-id` or `ip`. Any other type, or a repeated one, is INVALID_REQUEST.
 	EntityType string `protobuf:"bytes,1,opt,name=entity_type,json=entityType,proto3" json:"entity_type,omitempty"`
-	// One of these; none: any name, and the default.
+	// If none is set, the filter matches any name and the default.
 	//
 	// Types that are valid to be assigned to Match:
 	//
@@ -5118,12 +5120,12 @@ type isClientQuotaFilter_Match interface {
 }
 
 type ClientQuotaFilter_Name struct {
-	// This name.
+	// Match this name.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3,oneof"`
 }
 
 type ClientQuotaFilter_Default struct {
-	// The default of all that have no quota of their own.
+	// Match the default, which applies to entities without a quota of their own.
 	Default bool `protobuf:"varint,3,opt,name=default,proto3,oneof"`
 }
 
@@ -5131,10 +5133,10 @@ func (*ClientQuotaFilter_Name) isClientQuotaFilter_Match() {}
 
 func (*ClientQuotaFilter_Default) isClientQuotaFilter_Match() {}
 
-// Quotas.
+// The matching quotas.
 type DescribeClientQuotasResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each entity.
+	// One entry per entity.
 	Quotas        []*ClientQuota `protobuf:"bytes,1,rep,name=quotas,proto3" json:"quotas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5180,9 +5182,9 @@ func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
 // The quotas of one entity.
 type ClientQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A user, a client id, both, or an address.
+	// A user, a client id, both, or an IP address.
 	Entity []*ClientQuotaEntityPart `protobuf:"bytes,1,rep,name=entity,proto3" json:"entity,omitempty"`
-	// By key, as in CONFIG_RESOURCE_TYPE_CLIENT_QUOTA.
+	// Quota values by key; see CONFIG_RESOURCE_TYPE_CLIENT_QUOTA.
 	Values        map[string]float64 `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5232,12 +5234,12 @@ func (x *ClientQuota) GetValues() map[string]float64 {
 	return nil
 }
 
-// One part of an entity.
+// One component of a quota entity.
 type ClientQuotaEntityPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// `user`, `client-id` or `ip`.
 	EntityType string `protobuf:"bytes,1,opt,name=entity_type,json=entityType,proto3" json:"entity_type,omitempty"`
-	// Absent: the default of all that have no quota of their own.
+	// Absent for the default, which applies to entities without a quota of their own.
 	Name          *string `protobuf:"bytes,2,opt,name=name,proto3,oneof" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5287,14 +5289,14 @@ func (x *ClientQuotaEntityPart) GetName() string {
 	return ""
 }
 
-// Asks what is in log directories.
+// Requests the contents of log directories.
 type DescribeLogDirsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of these brokers; empty means all.
+	// The brokers to query; empty means all.
 	BrokerIds []int32 `protobuf:"varint,1,rep,packed,name=broker_ids,json=brokerIds,proto3" json:"broker_ids,omitempty"`
-	// Logs of these topics alone; empty means all.
+	// The topics whose logs to list; empty means all.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Return `cleanup` instead of `log_dirs`, which does not read the disk. `topics` is ignored. Default: false.
+	// Return `cleanup` instead of `log_dirs`, without reading the disk. `topics` is ignored. Default: false.
 	CleanupOnly   *bool `protobuf:"varint,3,opt,name=cleanup_only,json=cleanupOnly,proto3,oneof" json:"cleanup_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5351,10 +5353,10 @@ func (x *DescribeLogDirsRequest) GetCleanupOnly() bool {
 	return false
 }
 
-// What is in log directories.
+// The log directories of each broker.
 type DescribeLogDirsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By broker id.
+	// Sorted by broker id.
 	Brokers       []*BrokerLogDirs `protobuf:"bytes,1,rep,name=brokers,proto3" json:"brokers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5400,11 +5402,11 @@ func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
 // The log directories of a broker.
 type BrokerLogDirs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which broker.
+	// Broker id.
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
 	// In the order of log.dirs.
 	LogDirs []*LogDir `protobuf:"bytes,2,rep,name=log_dirs,json=logDirs,proto3" json:"log_dirs,omitempty"`
-	// Why it has not answered; absent on success.
+	// Why the broker did not respond; absent on success.
 	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	// The state of its background work; present only with `cleanup_only`.
 	Cleanup       *CleanupStatus `protobuf:"bytes,4,opt,name=cleanup,proto3,oneof" json:"cleanup,omitempty"`
@@ -5523,7 +5525,7 @@ type StalledCleanup struct {
 	Task string `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	// Topic name.
 	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Milliseconds without progress, counted at most from the start of the broker.
 	StalledMs int64 `protobuf:"varint,4,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
@@ -5601,15 +5603,15 @@ func (x *StalledCleanup) GetReason() string {
 // A log directory.
 type LogDir struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Path at the broker.
+	// The directory's path on the broker.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// Bytes of the disk that it is on; absent where they are unknown.
+	// Capacity of the underlying disk in bytes; absent if unknown.
 	TotalBytes *int64 `protobuf:"varint,2,opt,name=total_bytes,json=totalBytes,proto3,oneof" json:"total_bytes,omitempty"`
-	// Those of them that are free for the broker.
+	// Free bytes on that disk that the broker can use.
 	UsableBytes *int64 `protobuf:"varint,3,opt,name=usable_bytes,json=usableBytes,proto3,oneof" json:"usable_bytes,omitempty"`
-	// By topic and partition.
+	// Sorted by topic and partition.
 	Replicas []*LogDirReplica `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	// It gets no new logs (cordoned.log.dirs).
+	// No new logs are placed in the directory (cordoned.log.dirs).
 	IsCordoned    bool `protobuf:"varint,5,opt,name=is_cordoned,json=isCordoned,proto3" json:"is_cordoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5685,11 +5687,11 @@ type LogDirReplica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Bytes of the disk that it takes.
+	// Disk usage of the log in bytes.
 	SizeBytes int64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// It is being copied here, and in use in another directory.
+	// The log is being copied to this directory; the active copy is in another one.
 	IsFuture      bool `protobuf:"varint,4,opt,name=is_future,json=isFuture,proto3" json:"is_future,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5753,10 +5755,10 @@ func (x *LogDirReplica) GetIsFuture() bool {
 	return false
 }
 
-// Asks for logs to be moved to other directories.
+// Requests that logs be moved to other directories.
 type AlterReplicaLogDirsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The replicas.
+	// The replicas to move.
 	Replicas      []*ReplicaLogDir `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5799,14 +5801,14 @@ func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
 	return nil
 }
 
-// Where a replica's log is to be.
+// The target directory for a replica's log.
 type ReplicaLogDir struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Which of its replicas.
+	// The broker that hosts the replica.
 	BrokerId int32 `protobuf:"varint,3,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
 	// One of the broker's log.dirs.
 	LogDir        string `protobuf:"bytes,4,opt,name=log_dir,json=logDir,proto3" json:"log_dir,omitempty"`
@@ -5872,10 +5874,10 @@ func (x *ReplicaLogDir) GetLogDir() string {
 	return ""
 }
 
-// Which moves have begun.
+// Reports which moves have started.
 type AlterReplicaLogDirsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results       []*AlterReplicaLogDirsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5918,10 +5920,10 @@ func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult 
 	return nil
 }
 
-// What has become of one.
+// The result for one replica.
 type AlterReplicaLogDirsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As asked.
+	// The replica and directory from the request.
 	Replica *ReplicaLogDir `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
 	// LOG_DIR_NOT_FOUND and others; absent on success.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`

@@ -48,60 +48,60 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Changing and describing what is configured. Served everywhere; gateways and brokers pass
-// changes on to the active controller and answer when they are committed.
+// Manages topics, configuration and the cluster. Every node serves it. Gateways and brokers forward changes to the
+// active controller and respond once they are committed.
 type AdminServiceClient interface {
-	// Creates topics. Each stands or falls alone.
+	// Creates topics. Each succeeds or fails independently.
 	CreateTopics(ctx context.Context, in *CreateTopicsRequest, opts ...grpc.CallOption) (*CreateTopicsResponse, error)
 	// Deletes topics and their records.
 	DeleteTopics(ctx context.Context, in *DeleteTopicsRequest, opts ...grpc.CallOption) (*DeleteTopicsResponse, error)
-	// Raises partition counts. Keys hash to other partitions afterwards; existing records stay.
+	// Increases partition counts. Keys then hash to different partitions; existing records are not moved.
 	CreatePartitions(ctx context.Context, in *CreatePartitionsRequest, opts ...grpc.CallOption) (*CreatePartitionsResponse, error)
 	// Lists the configuration of topics or brokers.
 	DescribeConfigs(ctx context.Context, in *DescribeConfigsRequest, opts ...grpc.CallOption) (*DescribeConfigsResponse, error)
-	// Sets and removes single configuration entries (KIP-339).
+	// Sets and removes individual configuration entries (KIP-339).
 	IncrementalAlterConfigs(ctx context.Context, in *IncrementalAlterConfigsRequest, opts ...grpc.CallOption) (*IncrementalAlterConfigsResponse, error)
-	// Lists quotas of callers (KIP-546). IncrementalAlterConfigs changes them, on resources of type CLIENT_QUOTA.
+	// Lists client quotas (KIP-546). To change them, use IncrementalAlterConfigs on resources of type CLIENT_QUOTA.
 	DescribeClientQuotas(ctx context.Context, in *DescribeClientQuotasRequest, opts ...grpc.CallOption) (*DescribeClientQuotasResponse, error)
-	// Lists tenants with what they have and use: to their own users, and to principals that may describe the cluster.
-	// RESOURCE_NOT_FOUND for one that is not there.
+	// Lists tenants with their resources and usage. A tenant is visible to its own users and to principals that may
+	// describe the cluster. Returns RESOURCE_NOT_FOUND for an unknown tenant.
 	DescribeTenants(ctx context.Context, in *DescribeTenantsRequest, opts ...grpc.CallOption) (*DescribeTenantsResponse, error)
-	// Changes which brokers hold a partition's replicas, or cancels such a change (KIP-455). Answers when
-	// the change has begun; ListPartitionReassignments says which are under way.
+	// Starts or cancels the reassignment of a partition's replicas to other brokers (KIP-455). Responds once the
+	// reassignment has started; use ListPartitionReassignments to track it.
 	AlterPartitionReassignments(ctx context.Context, in *AlterPartitionReassignmentsRequest, opts ...grpc.CallOption) (*AlterPartitionReassignmentsResponse, error)
-	// Lists the reassignments under way.
+	// Lists ongoing reassignments.
 	ListPartitionReassignments(ctx context.Context, in *ListPartitionReassignmentsRequest, opts ...grpc.CallOption) (*ListPartitionReassignmentsResponse, error)
-	// Gives leaderships back to preferred leaders, or lets a replica lead that may miss records (KIP-460).
+	// Runs a preferred leader election, or an unclean election of a replica that may be missing records (KIP-460).
 	ElectLeaders(ctx context.Context, in *ElectLeadersRequest, opts ...grpc.CallOption) (*ElectLeadersResponse, error)
-	// Tells how far each replica of a partition is, as the partition's leader knows it.
+	// Reports the replication progress of each replica, as seen by the partition's leader.
 	DescribeReplicas(ctx context.Context, in *DescribeReplicasRequest, opts ...grpc.CallOption) (*DescribeReplicasResponse, error)
-	// Moves all replicas away from a broker and keeps new ones off it, or takes that back. Repeat it to
-	// see what is left; when nothing is, stop the broker and unregister it.
+	// Moves all replicas off a broker and excludes it from new placements, or cancels that. Repeat the call to see how
+	// many partitions remain. When none do, stop the broker and unregister it.
 	DecommissionBroker(ctx context.Context, in *DecommissionBrokerRequest, opts ...grpc.CallOption) (*DecommissionBrokerResponse, error)
-	// Forgets a broker that does not run and holds no replicas.
+	// Removes the registration of a stopped broker that hosts no replicas.
 	UnregisterBroker(ctx context.Context, in *UnregisterBrokerRequest, opts ...grpc.CallOption) (*UnregisterBrokerResponse, error)
-	// Describes the Raft quorum of the controllers, as its leader knows it (KIP-595).
+	// Describes the controllers' Raft quorum, as seen by its leader (KIP-595).
 	DescribeQuorum(ctx context.Context, in *DescribeQuorumRequest, opts ...grpc.CallOption) (*DescribeQuorumResponse, error)
-	// Makes a voter of a controller that runs and follows as an observer (KIP-853). Answers when the
-	// change is committed. One change at a time: REQUEST_TIMED_OUT when the new voter does not catch up.
+	// Promotes a running observer controller to a voter (KIP-853). Responds once the change is committed. Only one change
+	// can be in progress at a time. Fails with REQUEST_TIMED_OUT if the new voter does not catch up.
 	AddVoter(ctx context.Context, in *AddVoterRequest, opts ...grpc.CallOption) (*AddVoterResponse, error)
-	// Takes a voter's vote away (KIP-853). Answers when the change is committed.
+	// Removes a voter from the quorum (KIP-853). Responds once the change is committed.
 	RemoveVoter(ctx context.Context, in *RemoveVoterRequest, opts ...grpc.CallOption) (*RemoveVoterResponse, error)
-	// Hands the lead of the quorum to another voter.
+	// Transfers leadership of the quorum to another voter.
 	TransferQuorumLeadership(ctx context.Context, in *TransferQuorumLeadershipRequest, opts ...grpc.CallOption) (*TransferQuorumLeadershipResponse, error)
-	// Lists features, their levels, and what every node supports (KIP-584).
+	// Lists features, their current levels, and the levels that all nodes support (KIP-584).
 	DescribeFeatures(ctx context.Context, in *DescribeFeaturesRequest, opts ...grpc.CallOption) (*DescribeFeaturesResponse, error)
-	// Raises or lowers levels of features.
+	// Upgrades or downgrades feature levels.
 	UpdateFeatures(ctx context.Context, in *UpdateFeaturesRequest, opts ...grpc.CallOption) (*UpdateFeaturesResponse, error)
-	// Promotes, pauses or resumes mirror topics, or makes topics follow their promoted mirrors. Links themselves are
-	// configurations: IncrementalAlterConfigs with the type MIRROR. docs/protocols/mirroring.md has the rules.
+	// Promotes, pauses or resumes mirror topics, or makes topics follow their promoted mirrors. To manage the links
+	// themselves, use IncrementalAlterConfigs with the type MIRROR. See docs/protocols/mirroring.md for the rules.
 	AlterMirrors(ctx context.Context, in *AlterMirrorsRequest, opts ...grpc.CallOption) (*AlterMirrorsResponse, error)
-	// Lists links to other clusters and the topics that are mirrored over them. DescribeReplicas tells their lag.
+	// Lists links to other clusters and the topics mirrored over them. DescribeReplicas reports their lag.
 	DescribeMirrors(ctx context.Context, in *DescribeMirrorsRequest, opts ...grpc.CallOption) (*DescribeMirrorsResponse, error)
-	// Lists the log directories of brokers, with what each log takes of the disk (KIP-113, KIP-827).
+	// Lists the log directories of brokers, with the disk usage of each log (KIP-113, KIP-827).
 	DescribeLogDirs(ctx context.Context, in *DescribeLogDirsRequest, opts ...grpc.CallOption) (*DescribeLogDirsResponse, error)
-	// Moves logs between the directories of their brokers, in the background, while they are used (KIP-113). A replica that
-	// its broker does not have yet will be made in the directory. DescribeLogDirs tells where logs are.
+	// Moves logs between a broker's directories in the background, while they stay online (KIP-113). A replica that the
+	// broker does not host yet will be created in the given directory. DescribeLogDirs reports where logs are.
 	AlterReplicaLogDirs(ctx context.Context, in *AlterReplicaLogDirsRequest, opts ...grpc.CallOption) (*AlterReplicaLogDirsResponse, error)
 }
 
@@ -347,60 +347,60 @@ func (c *adminServiceClient) AlterReplicaLogDirs(ctx context.Context, in *AlterR
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
 //
-// Changing and describing what is configured. Served everywhere; gateways and brokers pass
-// changes on to the active controller and answer when they are committed.
+// Manages topics, configuration and the cluster. Every node serves it. Gateways and brokers forward changes to the
+// active controller and respond once they are committed.
 type AdminServiceServer interface {
-	// Creates topics. Each stands or falls alone.
+	// Creates topics. Each succeeds or fails independently.
 	CreateTopics(context.Context, *CreateTopicsRequest) (*CreateTopicsResponse, error)
 	// Deletes topics and their records.
 	DeleteTopics(context.Context, *DeleteTopicsRequest) (*DeleteTopicsResponse, error)
-	// Raises partition counts. Keys hash to other partitions afterwards; existing records stay.
+	// Increases partition counts. Keys then hash to different partitions; existing records are not moved.
 	CreatePartitions(context.Context, *CreatePartitionsRequest) (*CreatePartitionsResponse, error)
 	// Lists the configuration of topics or brokers.
 	DescribeConfigs(context.Context, *DescribeConfigsRequest) (*DescribeConfigsResponse, error)
-	// Sets and removes single configuration entries (KIP-339).
+	// Sets and removes individual configuration entries (KIP-339).
 	IncrementalAlterConfigs(context.Context, *IncrementalAlterConfigsRequest) (*IncrementalAlterConfigsResponse, error)
-	// Lists quotas of callers (KIP-546). IncrementalAlterConfigs changes them, on resources of type CLIENT_QUOTA.
+	// Lists client quotas (KIP-546). To change them, use IncrementalAlterConfigs on resources of type CLIENT_QUOTA.
 	DescribeClientQuotas(context.Context, *DescribeClientQuotasRequest) (*DescribeClientQuotasResponse, error)
-	// Lists tenants with what they have and use: to their own users, and to principals that may describe the cluster.
-	// RESOURCE_NOT_FOUND for one that is not there.
+	// Lists tenants with their resources and usage. A tenant is visible to its own users and to principals that may
+	// describe the cluster. Returns RESOURCE_NOT_FOUND for an unknown tenant.
 	DescribeTenants(context.Context, *DescribeTenantsRequest) (*DescribeTenantsResponse, error)
-	// Changes which brokers hold a partition's replicas, or cancels such a change (KIP-455). Answers when
-	// the change has begun; ListPartitionReassignments says which are under way.
+	// Starts or cancels the reassignment of a partition's replicas to other brokers (KIP-455). Responds once the
+	// reassignment has started; use ListPartitionReassignments to track it.
 	AlterPartitionReassignments(context.Context, *AlterPartitionReassignmentsRequest) (*AlterPartitionReassignmentsResponse, error)
-	// Lists the reassignments under way.
+	// Lists ongoing reassignments.
 	ListPartitionReassignments(context.Context, *ListPartitionReassignmentsRequest) (*ListPartitionReassignmentsResponse, error)
-	// Gives leaderships back to preferred leaders, or lets a replica lead that may miss records (KIP-460).
+	// Runs a preferred leader election, or an unclean election of a replica that may be missing records (KIP-460).
 	ElectLeaders(context.Context, *ElectLeadersRequest) (*ElectLeadersResponse, error)
-	// Tells how far each replica of a partition is, as the partition's leader knows it.
+	// Reports the replication progress of each replica, as seen by the partition's leader.
 	DescribeReplicas(context.Context, *DescribeReplicasRequest) (*DescribeReplicasResponse, error)
-	// Moves all replicas away from a broker and keeps new ones off it, or takes that back. Repeat it to
-	// see what is left; when nothing is, stop the broker and unregister it.
+	// Moves all replicas off a broker and excludes it from new placements, or cancels that. Repeat the call to see how
+	// many partitions remain. When none do, stop the broker and unregister it.
 	DecommissionBroker(context.Context, *DecommissionBrokerRequest) (*DecommissionBrokerResponse, error)
-	// Forgets a broker that does not run and holds no replicas.
+	// Removes the registration of a stopped broker that hosts no replicas.
 	UnregisterBroker(context.Context, *UnregisterBrokerRequest) (*UnregisterBrokerResponse, error)
-	// Describes the Raft quorum of the controllers, as its leader knows it (KIP-595).
+	// Describes the controllers' Raft quorum, as seen by its leader (KIP-595).
 	DescribeQuorum(context.Context, *DescribeQuorumRequest) (*DescribeQuorumResponse, error)
-	// Makes a voter of a controller that runs and follows as an observer (KIP-853). Answers when the
-	// change is committed. One change at a time: REQUEST_TIMED_OUT when the new voter does not catch up.
+	// Promotes a running observer controller to a voter (KIP-853). Responds once the change is committed. Only one change
+	// can be in progress at a time. Fails with REQUEST_TIMED_OUT if the new voter does not catch up.
 	AddVoter(context.Context, *AddVoterRequest) (*AddVoterResponse, error)
-	// Takes a voter's vote away (KIP-853). Answers when the change is committed.
+	// Removes a voter from the quorum (KIP-853). Responds once the change is committed.
 	RemoveVoter(context.Context, *RemoveVoterRequest) (*RemoveVoterResponse, error)
-	// Hands the lead of the quorum to another voter.
+	// Transfers leadership of the quorum to another voter.
 	TransferQuorumLeadership(context.Context, *TransferQuorumLeadershipRequest) (*TransferQuorumLeadershipResponse, error)
-	// Lists features, their levels, and what every node supports (KIP-584).
+	// Lists features, their current levels, and the levels that all nodes support (KIP-584).
 	DescribeFeatures(context.Context, *DescribeFeaturesRequest) (*DescribeFeaturesResponse, error)
-	// Raises or lowers levels of features.
+	// Upgrades or downgrades feature levels.
 	UpdateFeatures(context.Context, *UpdateFeaturesRequest) (*UpdateFeaturesResponse, error)
-	// Promotes, pauses or resumes mirror topics, or makes topics follow their promoted mirrors. Links themselves are
-	// configurations: IncrementalAlterConfigs with the type MIRROR. docs/protocols/mirroring.md has the rules.
+	// Promotes, pauses or resumes mirror topics, or makes topics follow their promoted mirrors. To manage the links
+	// themselves, use IncrementalAlterConfigs with the type MIRROR. See docs/protocols/mirroring.md for the rules.
 	AlterMirrors(context.Context, *AlterMirrorsRequest) (*AlterMirrorsResponse, error)
-	// Lists links to other clusters and the topics that are mirrored over them. DescribeReplicas tells their lag.
+	// Lists links to other clusters and the topics mirrored over them. DescribeReplicas reports their lag.
 	DescribeMirrors(context.Context, *DescribeMirrorsRequest) (*DescribeMirrorsResponse, error)
-	// Lists the log directories of brokers, with what each log takes of the disk (KIP-113, KIP-827).
+	// Lists the log directories of brokers, with the disk usage of each log (KIP-113, KIP-827).
 	DescribeLogDirs(context.Context, *DescribeLogDirsRequest) (*DescribeLogDirsResponse, error)
-	// Moves logs between the directories of their brokers, in the background, while they are used (KIP-113). A replica that
-	// its broker does not have yet will be made in the directory. DescribeLogDirs tells where logs are.
+	// Moves logs between a broker's directories in the background, while they stay online (KIP-113). A replica that the
+	// broker does not host yet will be created in the given directory. DescribeLogDirs reports where logs are.
 	AlterReplicaLogDirs(context.Context, *AlterReplicaLogDirsRequest) (*AlterReplicaLogDirsResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }

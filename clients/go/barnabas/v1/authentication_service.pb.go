@@ -21,14 +21,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A step of the client.
+// A client message of the SCRAM exchange.
 type AuthenticateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// SCRAM-SHA-256 or SCRAM-SHA-512; in both steps.
+	// SCRAM-SHA-256 or SCRAM-SHA-512. Required in both steps.
 	Mechanism string `protobuf:"bytes,1,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
 	// The client-first-message, then the client-final-message.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// In the second step what the server gave as `state` in the first, unchanged; else empty.
+	// Empty in the first step. In the second, the unchanged `state` from the first response.
 	State         string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -85,16 +85,16 @@ func (x *AuthenticateRequest) GetState() string {
 	return ""
 }
 
-// A step of the server.
+// A server message of the SCRAM exchange.
 type AuthenticateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The server-first-message, then the server-final-message, by which the client knows the server.
+	// The server-first-message, then the server-final-message, with which the client authenticates the server.
 	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
-	// After the first step: to be sent with the second, within 30 seconds, to any node of the cluster.
+	// Set after the first step. Send it with the second step within 30 seconds, to any node of the cluster.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	// After the second step: what to send as `authorization: Bearer TOKEN`.
+	// Set after the second step: the token to send as `authorization: Bearer TOKEN`.
 	Token string `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
-	// After the second step: how long the token holds, in milliseconds.
+	// Set after the second step: the token's lifetime in milliseconds.
 	LifetimeMs    int64 `protobuf:"varint,4,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -158,10 +158,10 @@ func (x *AuthenticateResponse) GetLifetimeMs() int64 {
 	return 0
 }
 
-// Asks for users.
+// Requests a list of users.
 type DescribeUsersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name; empty for all.
+	// User names; empty means all.
 	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -204,10 +204,10 @@ func (x *DescribeUsersRequest) GetNames() []string {
 	return nil
 }
 
-// Users.
+// The requested users.
 type DescribeUsersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name. Users without credentials are left out.
+	// Sorted by name. Users without credentials are omitted.
 	Users         []*User `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -255,7 +255,7 @@ type User struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name, as in the principal `User:name`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// One for each mechanism.
+	// One credential per mechanism.
 	Credentials   []*UserCredential `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -305,12 +305,12 @@ func (x *User) GetCredentials() []*UserCredential {
 	return nil
 }
 
-// What may be told of a credential.
+// The non-secret properties of a credential.
 type UserCredential struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// SCRAM-SHA-256 or SCRAM-SHA-512.
 	Mechanism string `protobuf:"bytes,1,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
-	// How often the password is hashed.
+	// The iteration count of the password hash.
 	Iterations    int32 `protobuf:"varint,2,opt,name=iterations,proto3" json:"iterations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -27,13 +27,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Proving who one is without sending a password, and the users that may. Served by gateways and brokers. Clients that
-// have a password or a token may as well send it with each call, as `authorization: Basic …` or `Bearer …`.
+// Authenticates clients without sending their password, and lists users. Served by gateways and brokers. Alternatively,
+// a client can send a password or token with each call, as `authorization: Basic …` or `Bearer …`.
 type AuthenticationServiceClient interface {
-	// One step of SCRAM (RFC 5802). The second ends in a token for `authorization: Bearer …` at every node of the
-	// cluster. Needs no credentials. Errors: SASL_AUTHENTICATION_FAILED, UNSUPPORTED_SASL_MECHANISM.
+	// Performs one step of SCRAM (RFC 5802). The second step returns a token that every node of the cluster accepts in
+	// `authorization: Bearer …`. The call itself requires no credentials. Errors: SASL_AUTHENTICATION_FAILED,
+	// UNSUPPORTED_SASL_MECHANISM.
 	Authenticate(ctx context.Context, in *AuthenticateRequest, opts ...grpc.CallOption) (*AuthenticateResponse, error)
-	// Lists users with SCRAM credentials, without the credentials.
+	// Lists the users that have SCRAM credentials, without revealing the credentials.
 	DescribeUsers(ctx context.Context, in *DescribeUsersRequest, opts ...grpc.CallOption) (*DescribeUsersResponse, error)
 }
 
@@ -69,13 +70,14 @@ func (c *authenticationServiceClient) DescribeUsers(ctx context.Context, in *Des
 // All implementations must embed UnimplementedAuthenticationServiceServer
 // for forward compatibility.
 //
-// Proving who one is without sending a password, and the users that may. Served by gateways and brokers. Clients that
-// have a password or a token may as well send it with each call, as `authorization: Basic …` or `Bearer …`.
+// Authenticates clients without sending their password, and lists users. Served by gateways and brokers. Alternatively,
+// a client can send a password or token with each call, as `authorization: Basic …` or `Bearer …`.
 type AuthenticationServiceServer interface {
-	// One step of SCRAM (RFC 5802). The second ends in a token for `authorization: Bearer …` at every node of the
-	// cluster. Needs no credentials. Errors: SASL_AUTHENTICATION_FAILED, UNSUPPORTED_SASL_MECHANISM.
+	// Performs one step of SCRAM (RFC 5802). The second step returns a token that every node of the cluster accepts in
+	// `authorization: Bearer …`. The call itself requires no credentials. Errors: SASL_AUTHENTICATION_FAILED,
+	// UNSUPPORTED_SASL_MECHANISM.
 	Authenticate(context.Context, *AuthenticateRequest) (*AuthenticateResponse, error)
-	// Lists users with SCRAM credentials, without the credentials.
+	// Lists the users that have SCRAM credentials, without revealing the credentials.
 	DescribeUsers(context.Context, *DescribeUsersRequest) (*DescribeUsersResponse, error)
 	mustEmbedUnimplementedAuthenticationServiceServer()
 }

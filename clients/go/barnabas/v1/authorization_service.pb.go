@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks for all access rules.
+// Requests all ACLs.
 type DescribeAclsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -58,7 +58,7 @@ func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_authorization_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Access rules.
+// The cluster's ACLs.
 type DescribeAclsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In no particular order.
@@ -104,14 +104,14 @@ func (x *DescribeAclsResponse) GetRules() []*AccessRule {
 	return nil
 }
 
-// A rule, in Kafka's words.
+// An ACL, in Kafka's terms.
 type AccessRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID.
 	ResourceType string `protobuf:"bytes,1,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"`
 	// LITERAL or PREFIXED.
 	PatternType string `protobuf:"bytes,2,opt,name=pattern_type,json=patternType,proto3" json:"pattern_type,omitempty"`
-	// A name, the beginning of names, or `*` for all with LITERAL. The cluster is called kafka-cluster.
+	// A name, a name prefix, or `*` with LITERAL to match all. The cluster resource is named kafka-cluster.
 	ResourceName string `protobuf:"bytes,3,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
 	// `User:name`, or `User:*` for everyone.
 	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
@@ -119,7 +119,7 @@ type AccessRule struct {
 	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
 	// READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, CLUSTER_ACTION, DESCRIBE_CONFIGS, ALTER_CONFIGS or ALL.
 	Operation string `protobuf:"bytes,6,opt,name=operation,proto3" json:"operation,omitempty"`
-	// False: the rule denies. Denials win.
+	// True allows and false denies. Deny ACLs take precedence.
 	Allow         bool `protobuf:"varint,7,opt,name=allow,proto3" json:"allow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -204,12 +204,12 @@ func (x *AccessRule) GetAllow() bool {
 	return false
 }
 
-// Asks about one action.
+// Describes the access to check.
 type ExplainAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// `User:name`.
+	// The principal, as `User:name`.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The client's address; empty: one that only rules for `*` match.
+	// The client's address. If empty, only ACLs for host `*` match.
 	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
 	// As in AccessRule, but not ALL.
 	Operation string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
@@ -286,14 +286,14 @@ func (x *ExplainAccessRequest) GetResourceName() string {
 	return ""
 }
 
-// What is decided, and why.
+// The authorization decision and its reason.
 type ExplainAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether the action is allowed.
+	// Whether the operation is allowed.
 	Allowed bool `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// The rule that decides; absent if none matches.
+	// The deciding ACL; absent if none matches.
 	Rule *AccessRule `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
-	// In words.
+	// A human-readable explanation.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -27,12 +27,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Who may do what. Rules are changed with AdminService/IncrementalAlterConfigs, on the resource of type ACL. Served by
+// Inspects ACLs. To change them, use AdminService/IncrementalAlterConfigs on the resource of type ACL. Served by
 // gateways and brokers.
 type AuthorizationServiceClient interface {
-	// Lists the access rules. Needs Describe on the cluster.
+	// Lists the ACLs. Requires Describe on the cluster.
 	DescribeAcls(ctx context.Context, in *DescribeAclsRequest, opts ...grpc.CallOption) (*DescribeAclsResponse, error)
-	// Says whether a principal may do something, and which rule decides. Needs Describe on the cluster.
+	// Reports whether a principal is authorized for an operation, and which ACL decides. Requires Describe on the
+	// cluster.
 	ExplainAccess(ctx context.Context, in *ExplainAccessRequest, opts ...grpc.CallOption) (*ExplainAccessResponse, error)
 }
 
@@ -68,12 +69,13 @@ func (c *authorizationServiceClient) ExplainAccess(ctx context.Context, in *Expl
 // All implementations must embed UnimplementedAuthorizationServiceServer
 // for forward compatibility.
 //
-// Who may do what. Rules are changed with AdminService/IncrementalAlterConfigs, on the resource of type ACL. Served by
+// Inspects ACLs. To change them, use AdminService/IncrementalAlterConfigs on the resource of type ACL. Served by
 // gateways and brokers.
 type AuthorizationServiceServer interface {
-	// Lists the access rules. Needs Describe on the cluster.
+	// Lists the ACLs. Requires Describe on the cluster.
 	DescribeAcls(context.Context, *DescribeAclsRequest) (*DescribeAclsResponse, error)
-	// Says whether a principal may do something, and which rule decides. Needs Describe on the cluster.
+	// Reports whether a principal is authorized for an operation, and which ACL decides. Requires Describe on the
+	// cluster.
 	ExplainAccess(context.Context, *ExplainAccessRequest) (*ExplainAccessResponse, error)
 	mustEmbedUnimplementedAuthorizationServiceServer()
 }

@@ -21,22 +21,22 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What is told of a token. Times are milliseconds since the Unix epoch.
+// The non-secret properties of a token. Times are in milliseconds since the Unix epoch.
 type DelegationToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The user name to log in with.
+	// The token's id, used as the user name to authenticate.
 	TokenId string `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
-	// Whom its calls are made for: `User:name`.
+	// The principal that the token authenticates as: `User:name`.
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Who made it.
+	// The principal that created the token.
 	Requester string `protobuf:"bytes,3,opt,name=requester,proto3" json:"requester,omitempty"`
-	// Who may renew and expire it beside its owner.
+	// The principals that may renew and expire the token, besides its owner.
 	Renewers []string `protobuf:"bytes,4,rep,name=renewers,proto3" json:"renewers,omitempty"`
-	// When it was made.
+	// When the token was issued.
 	IssueTimestampMs int64 `protobuf:"varint,5,opt,name=issue_timestamp_ms,json=issueTimestampMs,proto3" json:"issue_timestamp_ms,omitempty"`
-	// When it ends unless it is renewed.
+	// When the token expires unless it is renewed.
 	ExpiryTimestampMs int64 `protobuf:"varint,6,opt,name=expiry_timestamp_ms,json=expiryTimestampMs,proto3" json:"expiry_timestamp_ms,omitempty"`
-	// When it ends at the latest.
+	// The time beyond which the token cannot be renewed.
 	MaxTimestampMs int64 `protobuf:"varint,7,opt,name=max_timestamp_ms,json=maxTimestampMs,proto3" json:"max_timestamp_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -121,14 +121,15 @@ func (x *DelegationToken) GetMaxTimestampMs() int64 {
 	return 0
 }
 
-// Asks for a token.
+// Requests a new token.
 type CreateDelegationTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// `User:name`; empty: the caller.
+	// The owner, as `User:name`; empty means the caller.
 	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	// `User:name` of each.
+	// The renewers, each as `User:name`.
 	Renewers []string `protobuf:"bytes,2,rep,name=renewers,proto3" json:"renewers,omitempty"`
-	// How long it can be renewed, at most delegation.token.max.lifetime.ms, which 0 stands for.
+	// The maximum lifetime including renewals, in milliseconds. Limited to delegation.token.max.lifetime.ms; 0 means that
+	// limit.
 	MaxLifetimeMs int64 `protobuf:"varint,3,opt,name=max_lifetime_ms,json=maxLifetimeMs,proto3" json:"max_lifetime_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -190,7 +191,7 @@ type CreateDelegationTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token.
 	Token *DelegationToken `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	// The password to log in with. It is told only here.
+	// The password with which to authenticate. It is returned only in this response.
 	Hmac          string `protobuf:"bytes,2,opt,name=hmac,proto3" json:"hmac,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -240,12 +241,12 @@ func (x *CreateDelegationTokenResponse) GetHmac() string {
 	return ""
 }
 
-// Asks for more time.
+// Renews a token.
 type RenewDelegationTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token's id.
 	TokenId string `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
-	// From now on; 0: delegation.token.expiry.time.ms.
+	// The new validity in milliseconds from now; 0 means delegation.token.expiry.time.ms.
 	RenewPeriodMs int64 `protobuf:"varint,2,opt,name=renew_period_ms,json=renewPeriodMs,proto3" json:"renew_period_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -295,10 +296,10 @@ func (x *RenewDelegationTokenRequest) GetRenewPeriodMs() int64 {
 	return 0
 }
 
-// The time that a token has now.
+// The token's new expiry time.
 type RenewDelegationTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When it ends, in milliseconds since the Unix epoch.
+	// In milliseconds since the Unix epoch.
 	ExpiryTimestampMs int64 `protobuf:"varint,1,opt,name=expiry_timestamp_ms,json=expiryTimestampMs,proto3" json:"expiry_timestamp_ms,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -341,14 +342,14 @@ func (x *RenewDelegationTokenResponse) GetExpiryTimestampMs() int64 {
 	return 0
 }
 
-// Ends a token.
+// Expires a token.
 type ExpireDelegationTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token's id.
 	TokenId string `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
-	// From now on; 0: at once.
+	// Milliseconds from now until the token expires; 0 expires it immediately.
 	ExpiryPeriodMs int64 `protobuf:"varint,2,opt,name=expiry_period_ms,json=expiryPeriodMs,proto3" json:"expiry_period_ms,omitempty"`
-	// Whether the token may be that of a user who has not made the caller a renewer.
+	// Allow expiring another user's token even if the caller is not one of its renewers.
 	AnyOwner      bool `protobuf:"varint,3,opt,name=any_owner,json=anyOwner,proto3" json:"any_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -405,10 +406,10 @@ func (x *ExpireDelegationTokenRequest) GetAnyOwner() bool {
 	return false
 }
 
-// The time that a token has now.
+// The token's new expiry time.
 type ExpireDelegationTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When it ends, in milliseconds since the Unix epoch.
+	// In milliseconds since the Unix epoch.
 	ExpiryTimestampMs int64 `protobuf:"varint,1,opt,name=expiry_timestamp_ms,json=expiryTimestampMs,proto3" json:"expiry_timestamp_ms,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -451,10 +452,10 @@ func (x *ExpireDelegationTokenResponse) GetExpiryTimestampMs() int64 {
 	return 0
 }
 
-// Asks for tokens.
+// Requests a list of tokens.
 type DescribeDelegationTokensRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those of all users.
+	// List the tokens of all users.
 	All           bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -497,10 +498,10 @@ func (x *DescribeDelegationTokensRequest) GetAll() bool {
 	return false
 }
 
-// Tokens.
+// The requested tokens.
 type DescribeDelegationTokensResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By owner and time. Tokens that have ended are left out.
+	// Sorted by owner and time. Expired tokens are omitted.
 	Tokens        []*DelegationToken `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

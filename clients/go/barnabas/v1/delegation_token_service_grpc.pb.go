@@ -29,19 +29,20 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Credentials that a user gives to processes that work for it, so that they need not have its own: Kafka's delegation
-// tokens (KIP-48). A token's id and its HMAC are the user name and the password of a login by PLAIN or SCRAM, whose
-// caller is the token's owner. Served by gateways and brokers. The calls need a caller that is authenticated, and by no
-// such token. Errors: DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DELEGATION_TOKEN_NOT_FOUND,
-// DELEGATION_TOKEN_OWNER_MISMATCH, DELEGATION_TOKEN_EXPIRED.
+// Kafka's delegation tokens (KIP-48), which let processes act on behalf of a user without that user's credentials. A
+// client authenticates as the token's owner over PLAIN or SCRAM, with the token id as the user name and the HMAC as the
+// password. Served by gateways and brokers. Callers must be authenticated, and not with a delegation token. Errors:
+// DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DELEGATION_TOKEN_NOT_FOUND, DELEGATION_TOKEN_OWNER_MISMATCH,
+// DELEGATION_TOKEN_EXPIRED.
 type DelegationTokenServiceClient interface {
-	// Makes a token for the caller, or for another user, which needs Alter on the cluster.
+	// Creates a token for the caller. Creating one for another user requires Alter on the cluster.
 	CreateDelegationToken(ctx context.Context, in *CreateDelegationTokenRequest, opts ...grpc.CallOption) (*CreateDelegationTokenResponse, error)
-	// Lets a token hold for longer. For its owner and its renewers.
+	// Extends a token's validity. Allowed for its owner and its renewers.
 	RenewDelegationToken(ctx context.Context, in *RenewDelegationTokenRequest, opts ...grpc.CallOption) (*RenewDelegationTokenResponse, error)
-	// Ends a token. For its owner and its renewers; for others with Alter on the cluster.
+	// Expires a token. Allowed for its owner and its renewers; others require Alter on the cluster.
 	ExpireDelegationToken(ctx context.Context, in *ExpireDelegationTokenRequest, opts ...grpc.CallOption) (*ExpireDelegationTokenResponse, error)
-	// Lists the tokens that the caller owns or may renew; those of all users need Describe on the cluster.
+	// Lists the tokens that the caller owns or may renew. Listing the tokens of all users requires Describe on the
+	// cluster.
 	DescribeDelegationTokens(ctx context.Context, in *DescribeDelegationTokensRequest, opts ...grpc.CallOption) (*DescribeDelegationTokensResponse, error)
 }
 
@@ -97,19 +98,20 @@ func (c *delegationTokenServiceClient) DescribeDelegationTokens(ctx context.Cont
 // All implementations must embed UnimplementedDelegationTokenServiceServer
 // for forward compatibility.
 //
-// Credentials that a user gives to processes that work for it, so that they need not have its own: Kafka's delegation
-// tokens (KIP-48). A token's id and its HMAC are the user name and the password of a login by PLAIN or SCRAM, whose
-// caller is the token's owner. Served by gateways and brokers. The calls need a caller that is authenticated, and by no
-// such token. Errors: DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DELEGATION_TOKEN_NOT_FOUND,
-// DELEGATION_TOKEN_OWNER_MISMATCH, DELEGATION_TOKEN_EXPIRED.
+// Kafka's delegation tokens (KIP-48), which let processes act on behalf of a user without that user's credentials. A
+// client authenticates as the token's owner over PLAIN or SCRAM, with the token id as the user name and the HMAC as the
+// password. Served by gateways and brokers. Callers must be authenticated, and not with a delegation token. Errors:
+// DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DELEGATION_TOKEN_NOT_FOUND, DELEGATION_TOKEN_OWNER_MISMATCH,
+// DELEGATION_TOKEN_EXPIRED.
 type DelegationTokenServiceServer interface {
-	// Makes a token for the caller, or for another user, which needs Alter on the cluster.
+	// Creates a token for the caller. Creating one for another user requires Alter on the cluster.
 	CreateDelegationToken(context.Context, *CreateDelegationTokenRequest) (*CreateDelegationTokenResponse, error)
-	// Lets a token hold for longer. For its owner and its renewers.
+	// Extends a token's validity. Allowed for its owner and its renewers.
 	RenewDelegationToken(context.Context, *RenewDelegationTokenRequest) (*RenewDelegationTokenResponse, error)
-	// Ends a token. For its owner and its renewers; for others with Alter on the cluster.
+	// Expires a token. Allowed for its owner and its renewers; others require Alter on the cluster.
 	ExpireDelegationToken(context.Context, *ExpireDelegationTokenRequest) (*ExpireDelegationTokenResponse, error)
-	// Lists the tokens that the caller owns or may renew; those of all users need Describe on the cluster.
+	// Lists the tokens that the caller owns or may renew. Listing the tokens of all users requires Describe on the
+	// cluster.
 	DescribeDelegationTokens(context.Context, *DescribeDelegationTokensRequest) (*DescribeDelegationTokensResponse, error)
 	mustEmbedUnimplementedDelegationTokenServiceServer()
 }

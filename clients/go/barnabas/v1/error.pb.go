@@ -21,9 +21,9 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Why a call, or one part of it, failed. Names and numbers are Apache Kafka's
-// (org.apache.kafka.common.protocol.Errors); "barnabas explain errors" says for each whether to
-// retry and what to do. Numbers from 1000 on are errors that Kafka does not have.
+// The reason that a call, or a part of it, failed. Names and numbers are those of Apache Kafka
+// (org.apache.kafka.common.protocol.Errors). "barnabas explain errors" shows whether each is retriable and how to
+// handle it. Codes from 1000 up are specific to Barnabas.
 type ErrorCode int32
 
 const (
@@ -416,21 +416,21 @@ func (ErrorCode) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_error_proto_rawDescGZIP(), []int{0}
 }
 
-// One failure. A field of this type is absent where there was no failure. When a whole call
-// fails, its gRPC status carries this message in grpc-status-details-bin (google.rpc.Status),
-// and the code's name without prefix in the trailer `barnabas-error-code`.
+// An error. A field of this type is absent on success. When a whole call fails, its gRPC status carries this message in
+// grpc-status-details-bin (google.rpc.Status), and the trailer `barnabas-error-code` has the name of the code without
+// its prefix.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What failed; act on this, never on the text.
+	// The error code. Programs should act on this, never on the text.
 	Code ErrorCode `protobuf:"varint,1,opt,name=code,proto3,enum=barnabas.v1.ErrorCode" json:"code,omitempty"`
-	// For a person: what was wrong and what to do. Not stable.
+	// A human-readable description of the problem and the remedy. The wording may change.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// With NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH, where the server knows: whom to ask instead
-	// (KIP-951). Saves a client the wait for metadata; one that knows a later epoch ignores it.
+	// With NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH: the current leader, if the server knows it (KIP-951). The
+	// client can retry there without waiting for metadata. A client that knows a later epoch ignores it.
 	CurrentLeader *CurrentLeader `protobuf:"bytes,3,opt,name=current_leader,json=currentLeader,proto3" json:"current_leader,omitempty"`
-	// With APPEND_CONFLICT: what the condition met.
+	// With APPEND_CONFLICT: the condition that failed, and the actual offset.
 	Conflict *AppendConflict `protobuf:"bytes,4,opt,name=conflict,proto3,oneof" json:"conflict,omitempty"`
-	// Of SchemaService: the number that Confluent's Schema Registry has for it, such as 40401.
+	// With SchemaService errors: the corresponding error code of Confluent Schema Registry, such as 40401.
 	RegistryCode *int32 `protobuf:"varint,5,opt,name=registry_code,json=registryCode,proto3,oneof" json:"registry_code,omitempty"`
 	// Whether the same request may succeed if it is sent again, after a backoff and at any gateway. REQUEST_TIMED_OUT,
 	// NETWORK_EXCEPTION and NOT_ENOUGH_REPLICAS_AFTER_APPEND leave the outcome unknown: retry a write only with a request
@@ -512,12 +512,12 @@ func (x *Error) GetRetriable() bool {
 	return false
 }
 
-// Why a conditional append was refused.
+// Why a conditional append was rejected.
 type AppendConflict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The log end offset, or the offset of the key's last record; -1: the key has none.
+	// The log end offset, or the offset of the key's last record; -1 if the key has no records.
 	ActualOffset int64 `protobuf:"varint,1,opt,name=actual_offset,json=actualOffset,proto3" json:"actual_offset,omitempty"`
-	// Which of the condition's `keys`, from 0; absent: its expected_end_offset.
+	// Zero-based index of the failed condition in `keys`; absent if expected_end_offset failed.
 	KeyIndex      *int32 `protobuf:"varint,2,opt,name=key_index,json=keyIndex,proto3,oneof" json:"key_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -567,12 +567,12 @@ func (x *AppendConflict) GetKeyIndex() int32 {
 	return 0
 }
 
-// Who leads a partition.
+// The leader of a partition.
 type CurrentLeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Broker id.
 	LeaderId int32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	// In this leader epoch.
+	// The leader's epoch.
 	LeaderEpoch   int32 `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

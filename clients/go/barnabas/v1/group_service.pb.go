@@ -21,15 +21,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How records are acknowledged against failures.
+// The delivery guarantee in case of failure.
 type DeliveryMode int32
 
 const (
 	// The same as AT_LEAST_ONCE.
 	DeliveryMode_DELIVERY_MODE_UNSPECIFIED DeliveryMode = 0
-	// Positions are committed after they were acknowledged: what was not is pushed again after a failure.
+	// Positions are committed after they are acknowledged. Unacknowledged records are redelivered after a failure.
 	DeliveryMode_DELIVERY_MODE_AT_LEAST_ONCE DeliveryMode = 1
-	// Positions are committed before records are pushed: what is lost on the way is not pushed again.
+	// Positions are committed before records are pushed. Records lost in flight are not redelivered.
 	DeliveryMode_DELIVERY_MODE_AT_MOST_ONCE DeliveryMode = 2
 )
 
@@ -74,18 +74,18 @@ func (DeliveryMode) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Where a group begins that has committed nothing, or whose offset the log no longer has.
+// Where a group starts reading if it has no committed offset, or if that offset is no longer in the log.
 type AutoOffsetReset int32
 
 const (
-	// A group that has committed nothing begins as with LATEST, Kafka's default. One whose next records were deleted
-	// goes on with the oldest that is left, also in a topic that was made anew under the name of a deleted one.
+	// A group without a committed offset starts as with LATEST, Kafka's default. A group whose next records were deleted
+	// continues with the oldest remaining record. The same applies if the topic was deleted and re-created.
 	AutoOffsetReset_AUTO_OFFSET_RESET_UNSPECIFIED AutoOffsetReset = 0
-	// Only what is produced from now on. Where a group's next records were deleted, this skips those behind them.
+	// Only records produced from now on. If a group's next records were deleted, the remaining ones are skipped too.
 	AutoOffsetReset_AUTO_OFFSET_RESET_LATEST AutoOffsetReset = 1
-	// The first record there is.
+	// The oldest retained record.
 	AutoOffsetReset_AUTO_OFFSET_RESET_EARLIEST AutoOffsetReset = 2
-	// `partition_error` with OFFSET_OUT_OF_RANGE: the client seeks.
+	// Report a `partition_error` with OFFSET_OUT_OF_RANGE. The client must seek.
 	AutoOffsetReset_AUTO_OFFSET_RESET_NONE AutoOffsetReset = 3
 )
 
@@ -132,16 +132,16 @@ func (AutoOffsetReset) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{1}
 }
 
-// What gives a client of Subscribe more credit.
+// How the credit of a Subscribe stream is replenished.
 type CreditMode int32
 
 const (
 	// The same as BY_ACK.
 	CreditMode_CREDIT_MODE_UNSPECIFIED CreditMode = 0
-	// An acknowledgement returns the credit that its records took: a window of records on their way. What a
-	// revocation, a loss or a seek takes away returns its credit too.
+	// An acknowledgement returns the credit that its records used, so the credit acts as a window of in-flight records.
+	// Records discarded by a revocation, a lost partition or a seek also return their credit.
 	CreditMode_CREDIT_MODE_BY_ACK CreditMode = 1
-	// Only SubscribeCredit does.
+	// Only SubscribeCredit adds credit.
 	CreditMode_CREDIT_MODE_EXPLICIT CreditMode = 2
 )
 
@@ -186,21 +186,21 @@ func (CreditMode) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{2}
 }
 
-// Where a group stands; Kafka's names.
+// The state of a group, by Kafka's names.
 type GroupState int32
 
 const (
-	// Not known.
+	// The state is unknown.
 	GroupState_GROUP_STATE_UNSPECIFIED GroupState = 0
-	// No members.
+	// The group has no members.
 	GroupState_GROUP_STATE_EMPTY GroupState = 1
-	// A target assignment is due.
+	// A new target assignment is pending.
 	GroupState_GROUP_STATE_ASSIGNING GroupState = 2
-	// Members are on their way to the target.
+	// Members are converging on the target assignment.
 	GroupState_GROUP_STATE_RECONCILING GroupState = 3
-	// Everybody has what the target gives.
+	// Every member has its target assignment.
 	GroupState_GROUP_STATE_STABLE GroupState = 4
-	// Deleted, or never there.
+	// The group was deleted or never existed.
 	GroupState_GROUP_STATE_DEAD GroupState = 5
 )
 
@@ -251,15 +251,15 @@ func (GroupState) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{3}
 }
 
-// A partition, as clients of groups name it.
+// Identifies a partition in group calls.
 type GroupPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Topic name. In requests it may be empty where `topic_id` is given.
+	// Topic name. In requests it may be empty if `topic_id` is set.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// The topic's id. Where both are given the id decides, so that a topic made again under the same name
-	// is not taken for the old one (UNKNOWN_TOPIC_ID).
+	// The topic's id. If both are set the id takes precedence, so that a re-created topic is not mistaken for the old one
+	// (UNKNOWN_TOPIC_ID).
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition     int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -316,10 +316,10 @@ func (x *GroupPartition) GetPartition() int32 {
 	return 0
 }
 
-// What a client says on a Subscribe stream.
+// A client message on a Subscribe stream.
 type SubscribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The kind of request.
 	//
 	// Types that are valid to be assigned to Request:
 	//
@@ -336,8 +336,8 @@ type SubscribeRequest struct {
 	Request isSubscribeRequest_Request `protobuf_oneof:"request"`
 	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
 	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-	// at least. Unlike `alive`, it does not count for max_poll_interval_ms.
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+	// 30,000 ms. Unlike `alive`, it does not reset max_poll_interval_ms.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -482,52 +482,52 @@ type isSubscribeRequest_Request interface {
 }
 
 type SubscribeRequest_Start struct {
-	// Who joins, and how. The first message, once.
+	// Join the group. Must be the first message, and is sent only once.
 	Start *SubscribeStart `protobuf:"bytes,1,opt,name=start,proto3,oneof"`
 }
 
 type SubscribeRequest_Credit struct {
-	// Allows more records to be pushed.
+	// Grant credit for more records.
 	Credit *SubscribeCredit `protobuf:"bytes,2,opt,name=credit,proto3,oneof"`
 }
 
 type SubscribeRequest_Ack struct {
-	// Records are done with.
+	// Acknowledge processed records.
 	Ack *SubscribeAck `protobuf:"bytes,3,opt,name=ack,proto3,oneof"`
 }
 
 type SubscribeRequest_Commit struct {
-	// Commit now; answered by `committed`.
+	// Commit now. The server responds with `committed`.
 	Commit *SubscribeCommit `protobuf:"bytes,4,opt,name=commit,proto3,oneof"`
 }
 
 type SubscribeRequest_Seek struct {
-	// Go on from other offsets.
+	// Seek to other offsets.
 	Seek *SubscribeSeek `protobuf:"bytes,5,opt,name=seek,proto3,oneof"`
 }
 
 type SubscribeRequest_Pause struct {
-	// Hold partitions back, or let them go on.
+	// Pause or resume partitions.
 	Pause *SubscribePause `protobuf:"bytes,6,opt,name=pause,proto3,oneof"`
 }
 
 type SubscribeRequest_Released struct {
-	// The client is done with revoked partitions.
+	// Release revoked partitions.
 	Released *SubscribeReleased `protobuf:"bytes,7,opt,name=released,proto3,oneof"`
 }
 
 type SubscribeRequest_Change struct {
-	// Other topics, or another pattern.
+	// Change the subscribed topics or pattern.
 	Change *SubscribeChange `protobuf:"bytes,8,opt,name=change,proto3,oneof"`
 }
 
 type SubscribeRequest_Alive struct {
-	// The client lives and makes progress, though it acknowledges nothing: see max_poll_interval_ms.
+	// Report that the client is making progress although it is not acknowledging records; see max_poll_interval_ms.
 	Alive *SubscribeAlive `protobuf:"bytes,9,opt,name=alive,proto3,oneof"`
 }
 
 type SubscribeRequest_Rebalance struct {
-	// Ask the coordinator to look at the assignment again (Kafka's enforceRebalance).
+	// Ask the coordinator to recompute the assignment (Kafka's enforceRebalance).
 	Rebalance *SubscribeRebalance `protobuf:"bytes,10,opt,name=rebalance,proto3,oneof"`
 }
 
@@ -556,31 +556,31 @@ type SubscribeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id; 1 to 255 characters.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Topic names; this, a pattern, or both.
+	// Topic names. Set this, `pattern`, or both.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// A regular expression (RE2) that whole topic names match. Internal topics never match.
+	// A regular expression (RE2) that must match the whole topic name. Internal topics never match.
 	Pattern string `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
-	// A static member's name (Kafka's group.instance.id); empty for others. While another member has it the node
-	// waits for that one to leave, or for its session to end, and says so with a `partition_error` of
-	// UNRELEASED_INSTANCE_ID; after max_poll_interval_ms the stream ends with it.
+	// The instance id of a static member (Kafka's group.instance.id); empty for dynamic members. If another member is
+	// using it, the node sends a `partition_error` with UNRELEASED_INSTANCE_ID and waits for that member to leave or for
+	// its session to expire. After max_poll_interval_ms, the stream ends with that error.
 	InstanceId string `protobuf:"bytes,4,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// The rack in which the client stands (Kafka's client.rack): assignment prefers replicas there, and
-	// records are read from there where brokers allow it.
+	// The client's rack (Kafka's client.rack). The assignor prefers partitions with replicas in this rack, and records
+	// are read from those replicas if the brokers allow it.
 	RackId string `protobuf:"bytes,5,opt,name=rack_id,json=rackId,proto3" json:"rack_id,omitempty"`
-	// A name for logs and DescribeGroups.
+	// The client id shown in logs and DescribeGroups.
 	ClientId string `protobuf:"bytes,6,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// One of the cluster's group.consumer.assignors: `uniform`, `range`, or one of the operator's own; empty: the
-	// group's. UNSUPPORTED_ASSIGNOR for any other.
+	// One of the cluster's group.consumer.assignors: `uniform`, `range` or a custom assignor. Empty means the group's
+	// assignor. Any other name is UNSUPPORTED_ASSIGNOR.
 	Assignor string `protobuf:"bytes,7,opt,name=assignor,proto3" json:"assignor,omitempty"`
-	// How long the client may go without saying anything (acknowledge, commit, `alive` or whatever else) while
-	// it has records that it has not acknowledged, in milliseconds, and how long it has for letting partitions
-	// go (Kafka's max.poll.interval.ms); 0 means 300,000. The member of a client that is over it leaves the
-	// group, and the stream ends with UNKNOWN_MEMBER_ID.
+	// Kafka's max.poll.interval.ms, in milliseconds; 0 means 300,000. It limits how long the client may go without
+	// sending a request (an acknowledgement, a commit, `alive` or any other) while it has unacknowledged records, and how
+	// long it may take to release partitions. If the client exceeds it, the member leaves the group and the stream ends
+	// with UNKNOWN_MEMBER_ID.
 	MaxPollIntervalMs int32 `protobuf:"varint,8,opt,name=max_poll_interval_ms,json=maxPollIntervalMs,proto3" json:"max_poll_interval_ms,omitempty"`
-	// Where to begin without a committed offset, or with one that the log no longer has.
+	// Where to start if there is no committed offset, or if it is no longer in the log.
 	AutoOffsetReset AutoOffsetReset `protobuf:"varint,9,opt,name=auto_offset_reset,json=autoOffsetReset,proto3,enum=barnabas.v1.AutoOffsetReset" json:"auto_offset_reset,omitempty"`
-	// How often acknowledged positions are committed, in milliseconds; 0 means 5,000 (Kafka's
-	// auto.commit.interval.ms); -1: only SubscribeCommit commits.
+	// How often acknowledged positions are committed, in milliseconds (Kafka's auto.commit.interval.ms); 0 means 5,000.
+	// -1 disables auto-commit, so that only SubscribeCommit commits.
 	AutoCommitIntervalMs int32 `protobuf:"varint,10,opt,name=auto_commit_interval_ms,json=autoCommitIntervalMs,proto3" json:"auto_commit_interval_ms,omitempty"`
 	// Default AT_LEAST_ONCE.
 	Delivery DeliveryMode `protobuf:"varint,11,opt,name=delivery,proto3,enum=barnabas.v1.DeliveryMode" json:"delivery,omitempty"`
@@ -588,11 +588,11 @@ type SubscribeStart struct {
 	IsolationLevel IsolationLevel `protobuf:"varint,12,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel" json:"isolation_level,omitempty"`
 	// Default BY_ACK.
 	CreditMode CreditMode `protobuf:"varint,13,opt,name=credit_mode,json=creditMode,proto3,enum=barnabas.v1.CreditMode" json:"credit_mode,omitempty"`
-	// What may be pushed from the beginning. Without it: 5,000 records and 8 MiB BY_ACK, nothing EXPLICIT. A
-	// client that takes long for each record does well to say less: what it was pushed of a partition it has
-	// to finish, or give back unread, when the partition moves.
+	// The initial credit. Default: 5,000 records and 8 MiB with BY_ACK, and none with EXPLICIT. A client that processes
+	// records slowly should use less, because when a partition moves it must finish or discard the records already pushed
+	// from it.
 	Credit *SubscribeCredit `protobuf:"bytes,14,opt,name=credit,proto3" json:"credit,omitempty"`
-	// Absent: a new member.
+	// Resumes an existing membership; absent for a new member.
 	Resume *SubscribeResume `protobuf:"bytes,15,opt,name=resume,proto3" json:"resume,omitempty"`
 	// The id for a new member, chosen by the client: a UUID. If a stream breaks before `joined` arrives, the next stream
 	// with the same id and a higher `incarnation` replaces that member, whose partitions would otherwise stay unread until
@@ -763,18 +763,18 @@ func (x *SubscribeStart) GetAcceptsMore() bool {
 	return false
 }
 
-// Takes up a membership whose stream broke.
+// Resumes a membership whose stream broke.
 type SubscribeResume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As `joined` gave it.
+	// From `joined`.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// As `joined` or the last `assigned` gave it.
+	// From `joined` or the last `assigned`.
 	MemberEpoch int32 `protobuf:"varint,2,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// The one to go on with: that of `joined` plus 1, and one more with each further attempt to resume. Of
-	// two attempts the higher one goes on, in whatever order they arrive.
+	// The new incarnation: the one from `joined` plus 1, incremented for each further attempt to resume. Of two attempts
+	// the higher one wins, regardless of which arrives first.
 	Incarnation int32 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// What the client still owns, and where it goes on: records from there are pushed. A partition that
-	// is not listed, or has offset -1 as `assigned` gave it, goes on from its committed offset.
+	// The partitions that the client still owns, and the positions from which to push their records. A partition that is
+	// not listed, or that has offset -1 from `assigned`, resumes at its committed offset.
 	Owned         []*SubscribePosition `protobuf:"bytes,4,rep,name=owned,proto3" json:"owned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -838,24 +838,24 @@ func (x *SubscribeResume) GetOwned() []*SubscribePosition {
 	return nil
 }
 
-// A place in a partition. Nodes give them, with `assigned`, `records` and `sought`. A client keeps the last
-// one of each partition that it owns, and gives it back as it is: to acknowledge, to commit, to resume. Where it
-// names another `offset` it leaves `leader_epoch` out: an epoch that ended before the offset says that the log has
-// lost records, and reading would go back to where they were lost.
+// A position in a partition. The node sends positions with `assigned`, `records` and `sought`. The client keeps the
+// latest one for each partition that it owns, and passes it back unchanged to acknowledge, commit or resume. A client
+// that changes `offset` must omit `leader_epoch`: an epoch that ended before the offset indicates log truncation, and
+// reading would rewind to the truncation point.
 type SubscribePosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// The topic's id: what was read of a topic that was deleted says nothing of one that was made again under its
-	// name. Empty: the topic that has the name now.
+	// The topic's id, which keeps a position in a deleted topic from being applied to a new topic of the same name. Empty
+	// means the topic that currently has the name.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The next offset: the last one done with, plus one.
+	// The next offset: that of the last processed record plus one.
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Leader epoch of the record before `offset`; absent or -1 where it is not known.
+	// Leader epoch of the record before `offset`; absent or -1 if unknown.
 	LeaderEpoch *int32 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
-	// Committed with the position: at most offset.metadata.max.bytes.
+	// Metadata to commit with the position, limited by offset.metadata.max.bytes.
 	Metadata      string `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -933,11 +933,11 @@ func (x *SubscribePosition) GetMetadata() string {
 	return ""
 }
 
-// What may be pushed, added to what is left, without a limit. Both count: the node pushes while both are above 0,
-// and may overdraw the bytes by one record. Who counts records alone gives plenty of bytes with them.
+// Credit to add to the stream's remaining credit; the total is not capped. The node pushes while both counts are
+// positive, and may overdraw the bytes by one record. To limit by records only, grant a large number of bytes as well.
 type SubscribeCredit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records.
+	// Number of records.
 	Records int32 `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
 	// Bytes of keys, values and headers.
 	Bytes         int32 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
@@ -989,11 +989,11 @@ func (x *SubscribeCredit) GetBytes() int32 {
 	return 0
 }
 
-// Acknowledges records: everything below these positions is done with.
+// Acknowledges that all records below these positions have been processed.
 type SubscribeAck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At least one; of partitions that the client owns (others are passed over: they may have been lost
-	// on the way, or be of a topic that is no more). A position behind what was pushed is INVALID_REQUEST.
+	// At least one. Positions in partitions that the client does not own are ignored, since the partition may just have
+	// been lost or its topic deleted. A position beyond the records pushed so far is INVALID_REQUEST.
 	Positions     []*SubscribePosition `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1036,13 +1036,13 @@ func (x *SubscribeAck) GetPositions() []*SubscribePosition {
 	return nil
 }
 
-// Commits.
+// Commits positions.
 type SubscribeCommit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client, below 2^53, unique among its commits on their way on this stream.
+	// Chosen by the client. Must be below 2^53 and unique among the in-flight commits on this stream.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// Empty: what is acknowledged. One below the last that was committed takes its place: the group goes back. Not
-	// with AT_MOST_ONCE, where the node commits ahead of the client.
+	// Empty commits the acknowledged positions. A position below the committed one replaces it and rewinds the group. Not
+	// allowed with AT_MOST_ONCE, where the node commits ahead of the client.
 	Positions     []*SubscribePosition `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1092,14 +1092,14 @@ func (x *SubscribeCommit) GetPositions() []*SubscribePosition {
 	return nil
 }
 
-// Goes on from other offsets. Records pushed before are void: those that arrive behind `sought` are the
-// new ones, and until then nothing of these partitions is to be acknowledged. The next commit of the
-// partitions may be lower than the last.
+// Seeks to other offsets. Records pushed before the seek are obsolete; those that arrive after `sought` come from the
+// new offsets. Do not acknowledge records of these partitions until then. Their next commit may be lower than the
+// previous one.
 type SubscribeSeek struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client, from 1 and below 2^53; `sought` carries it.
+	// Chosen by the client, at least 1 and below 2^53. Echoed in `sought`.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// Owned partitions, and offsets; -2 is the log's start, -1 its end.
+	// Owned partitions and their new offsets; -2 means the start of the log and -1 its end.
 	Positions     []*SubscribePosition `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1149,12 +1149,13 @@ func (x *SubscribeSeek) GetPositions() []*SubscribePosition {
 	return nil
 }
 
-// Holds partitions back.
+// Pauses or resumes partitions.
 type SubscribePause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Owned partitions that nothing more is pushed of, until they are in `resumed`; a revocation ends it.
+	// Owned partitions to pause. No more records are pushed until they are listed in `resumed`. Revoking a partition
+	// clears its pause.
 	Paused []*GroupPartition `protobuf:"bytes,1,rep,name=paused,proto3" json:"paused,omitempty"`
-	// Owned partitions to go on with.
+	// Owned partitions to resume.
 	Resumed       []*GroupPartition `protobuf:"bytes,2,rep,name=resumed,proto3" json:"resumed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1204,11 +1205,11 @@ func (x *SubscribePause) GetResumed() []*GroupPartition {
 	return nil
 }
 
-// The client works on these no more: they may go to others. What it acknowledged is committed first, unless
-// auto_commit_interval_ms is -1.
+// The client has stopped processing these partitions, so they can be reassigned. Acknowledged positions are committed
+// first, unless auto_commit_interval_ms is -1.
 type SubscribeReleased struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of `revoked`.
+	// Partitions from `revoked`.
 	Partitions    []*GroupPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1251,13 +1252,13 @@ func (x *SubscribeReleased) GetPartitions() []*GroupPartition {
 	return nil
 }
 
-// Subscribes to something else. What the group refuses (INVALID_REGULAR_EXPRESSION) is answered with a
-// `partition_error` without a partition, and the subscription is as it was.
+// Changes the subscription. If the group rejects the change (INVALID_REGULAR_EXPRESSION), the node sends a
+// `partition_error` without a partition and keeps the previous subscription.
 type SubscribeChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In place of the topics before.
+	// Replaces the previous topics.
 	Topics []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// In place of the pattern before.
+	// Replaces the previous pattern.
 	Pattern       string `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1307,7 +1308,7 @@ func (x *SubscribeChange) GetPattern() string {
 	return ""
 }
 
-// A sign of life of the client behind the stream.
+// Reports that the application on the stream is still making progress.
 type SubscribeAlive struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1344,7 +1345,7 @@ func (*SubscribeAlive) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{12}
 }
 
-// Asks for another look at the assignment. A sticky assignor moves only what is out of balance.
+// Requests a rebalance. A sticky assignor moves only the partitions needed to restore balance.
 type SubscribeRebalance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1381,10 +1382,10 @@ func (*SubscribeRebalance) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_group_service_proto_rawDescGZIP(), []int{13}
 }
 
-// What a node says on a Subscribe stream.
+// A server message on a Subscribe stream.
 type SubscribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The kind of response.
 	//
 	// Types that are valid to be assigned to Response:
 	//
@@ -1397,7 +1398,7 @@ type SubscribeResponse struct {
 	//	*SubscribeResponse_Sought
 	//	*SubscribeResponse_PartitionError
 	Response isSubscribeResponse_Response `protobuf_oneof:"response"`
-	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
+	// Set if the caller has exceeded its quota: the next records follow after this many milliseconds.
 	ThrottleTimeMs *int32 `protobuf:"varint,9,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	// Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
 	// has set `accepts_more`.
@@ -1544,23 +1545,23 @@ type isSubscribeResponse_Response interface {
 }
 
 type SubscribeResponse_Joined struct {
-	// The client is a member. The first answer, unless joining has to wait (instance_id), and again when the client
-	// has lost its membership and joined again.
+	// The client has joined the group. This is the first response unless the join has to wait (see instance_id). It is
+	// sent again if the client loses its membership and rejoins.
 	Joined *SubscribeJoined `protobuf:"bytes,1,opt,name=joined,proto3,oneof"`
 }
 
 type SubscribeResponse_Assigned struct {
-	// Partitions that the client owns from now on.
+	// Partitions newly assigned to the client.
 	Assigned *SubscribeAssigned `protobuf:"bytes,2,opt,name=assigned,proto3,oneof"`
 }
 
 type SubscribeResponse_Revoked struct {
-	// Partitions to finish with.
+	// Partitions that the client must finish and release.
 	Revoked *SubscribeRevoked `protobuf:"bytes,3,opt,name=revoked,proto3,oneof"`
 }
 
 type SubscribeResponse_Lost struct {
-	// Partitions that are not the client's any more.
+	// Partitions that the client no longer owns.
 	Lost *SubscribeLost `protobuf:"bytes,4,opt,name=lost,proto3,oneof"`
 }
 
@@ -1575,12 +1576,12 @@ type SubscribeResponse_Committed struct {
 }
 
 type SubscribeResponse_Sought struct {
-	// The partitions of a seek go on from the new offsets from here on.
+	// A seek has taken effect. Later records of its partitions come from the new offsets.
 	Sought *SubscribeSought `protobuf:"bytes,7,opt,name=sought,proto3,oneof"`
 }
 
 type SubscribeResponse_PartitionError struct {
-	// A partition cannot be read, or a request was refused; the stream goes on.
+	// A partition cannot be read, or a request was rejected. The stream stays open.
 	PartitionError *SubscribePartitionError `protobuf:"bytes,8,opt,name=partition_error,json=partitionError,proto3,oneof"`
 }
 
@@ -1646,16 +1647,16 @@ func (x *SubscribeResponseList) GetResponses() []*SubscribeResponse {
 	return nil
 }
 
-// What a resumption needs.
+// The membership details needed to resume a broken stream.
 type SubscribeJoined struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The member's id, a UUID.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The epoch it is at.
+	// The current member epoch.
 	MemberEpoch int32 `protobuf:"varint,2,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// Which of the member's streams this is.
+	// The incarnation of this stream, which distinguishes it from the member's earlier streams.
 	Incarnation int32 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// How long a broken stream may be resumed, in milliseconds: the group's session timeout.
+	// How long a broken stream can be resumed, in milliseconds: the group's session timeout.
 	SessionTimeoutMs int32 `protobuf:"varint,4,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3" json:"session_timeout_ms,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1719,13 +1720,14 @@ func (x *SubscribeJoined) GetSessionTimeoutMs() int32 {
 	return 0
 }
 
-// Partitions given.
+// Newly assigned partitions.
 type SubscribeAssigned struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The epoch that the member is at now.
+	// The current member epoch.
 	MemberEpoch int32 `protobuf:"varint,1,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// New ones only, and where reading begins (-1: nowhere, a `partition_error` says why); of a membership that
-	// is resumed also those that the client had. None where only the epoch has moved.
+	// The newly assigned partitions and their starting positions. An offset of -1 means that there is no position, and a
+	// `partition_error` gives the reason. After a resume, this also lists the partitions that the client already owned.
+	// Empty if only the epoch changed.
 	Positions     []*SubscribePosition `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1775,15 +1777,14 @@ func (x *SubscribeAssigned) GetPositions() []*SubscribePosition {
 	return nil
 }
 
-// Partitions to give up. They go when the client says `released`; or, unless auto_commit_interval_ms is -1,
-// when everything that was pushed of them is acknowledged: a client that acknowledges as it goes need do
-// nothing.
+// Revoked partitions. They are released when the client sends `released` or, unless auto_commit_interval_ms is -1, when
+// all their pushed records have been acknowledged. A client that acknowledges as it goes therefore need not react.
 type SubscribeRevoked struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Nothing more is pushed of these.
+	// No more records are pushed from these partitions.
 	Partitions []*GroupPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Say `released` within this many milliseconds; after it they are given up without it, and
-	// acknowledgements that are late change nothing.
+	// Milliseconds that the client has to send `released`. After that the partitions are released anyway, and late
+	// acknowledgements are ignored.
 	GraceMs       int32 `protobuf:"varint,2,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1833,12 +1834,12 @@ func (x *SubscribeRevoked) GetGraceMs() int32 {
 	return 0
 }
 
-// Partitions gone: they may be another's already. What was not committed will be read again.
+// Lost partitions, which another member may already own. Uncommitted records will be read again.
 type SubscribeLost struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// All that the client owned of the membership that is over.
+	// All partitions that the client owned in the membership that ended.
 	Partitions []*GroupPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Why: FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID, or what else ended the membership.
+	// The error that ended the membership, such as FENCED_MEMBER_EPOCH or UNKNOWN_MEMBER_ID.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1893,16 +1894,17 @@ type SubscribeRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition.
+	// Partition number.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// At least one, except where only `position` moves (records that compaction or a transaction took away).
-	// Their own topic and partition are left empty: they are those of the message.
+	// At least one, unless only `position` advances, past records removed by compaction or hidden by a transaction. The
+	// topic and partition of each record are left empty; use those of this message.
 	Records []*ConsumedRecord `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// Behind all of the message: acknowledge this when it is done with.
+	// The position after this message. Acknowledge it once the records are processed.
 	Position *SubscribePosition `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
-	// End of what may be read (with READ_COMMITTED the last stable offset): lag is this minus `position.offset`.
+	// The end of the readable log (the last stable offset with READ_COMMITTED). Consumer lag is this minus
+	// `position.offset`.
 	HighWatermark int64 `protobuf:"varint,5,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
-	// First offset the partition still has.
+	// The first offset that the partition still retains.
 	LogStartOffset int64 `protobuf:"varint,6,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1980,14 +1982,14 @@ func (x *SubscribeRecords) GetLogStartOffset() int64 {
 	return 0
 }
 
-// What became of a commit.
+// The result of a commit.
 type SubscribeCommitted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The request's.
+	// The correlation id of the request.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// One for each position.
+	// One result per position.
 	Results []*CommittedOffsetResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	// Set where the commit as a whole was refused.
+	// Set if the whole commit was rejected.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2044,14 +2046,14 @@ func (x *SubscribeCommitted) GetError() *Error {
 	return nil
 }
 
-// A seek is in force: also one that was on its way while the membership was lost, for what was assigned since. One
-// that the node had heard of by then is over with it, and is not answered.
+// A seek has taken effect. A seek that was still in flight when the membership was lost applies to the partitions
+// assigned since. A seek that the node had already received is dropped with the membership and gets no response.
 type SubscribeSought struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The request's. 0: the node itself had to go on elsewhere, since the log does not have the records any
-	// more that were to be read (auto_offset_reset), or others in their place (KIP-320).
+	// The correlation id of the request. It is 0 if the node moved the position itself, because the next records were
+	// deleted (auto_offset_reset) or replaced after a truncation (KIP-320).
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// Where the partitions stand now. Those that the client does not own any more are left out.
+	// The new positions. Partitions that the client no longer owns are omitted.
 	Positions     []*SubscribePosition `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2101,14 +2103,14 @@ func (x *SubscribeSought) GetPositions() []*SubscribePosition {
 	return nil
 }
 
-// What is wrong with one partition, or one request.
+// An error in one partition or one request.
 type SubscribePartitionError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absent where it concerns none.
+	// Absent if the error does not concern a partition.
 	Partition *GroupPartition `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// What and why. An error that may pass is tried again, and the partition's records follow; otherwise reading
-	// stops where it is until the client seeks. A partition without a leader is named once with
-	// LEADER_NOT_AVAILABLE, also where `assigned` has not given it yet.
+	// The node retries after a retriable error, and the partition's records follow. After any other error, reading stops
+	// at the current position until the client seeks. A leaderless partition is reported once with LEADER_NOT_AVAILABLE,
+	// even if it has not yet appeared in `assigned`.
 	Error *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// Set instead of `partition`, with UNKNOWN_TOPIC_OR_PARTITION, if a subscribed topic does not exist. Its partitions
 	// are assigned once it is created.
@@ -2168,52 +2170,53 @@ func (x *SubscribePartitionError) GetTopic() string {
 	return ""
 }
 
-// A member's sign of life. Joining needs topics or a pattern, and a rebalance timeout; afterwards what is
-// absent is as it was.
+// A member's heartbeat. Joining requires topics or a pattern, and a rebalance timeout. In later heartbeats, absent
+// fields are unchanged.
 type ConsumerGroupHeartbeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Chosen by the member, a UUID.
+	// A UUID chosen by the member.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// As last told; 0 joins, -1 leaves, -2 leaves for a moment (static members).
+	// The epoch from the last response. 0 joins, -1 leaves, and -2 leaves temporarily (static members).
 	MemberEpoch int32 `protobuf:"varint,3,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// Counts the beginnings of this member, from 1: a lower one is fenced. 0: the member counts neither beginnings nor
-	// assignments, as those of Kafka's own protocol. It owns nothing whenever it joins, and every answer has its assignment.
+	// Numbers this member's incarnations, starting at 1; a lower incarnation is fenced. 0 means that the member tracks
+	// neither incarnations nor assignment versions, like clients of the Kafka protocol. Such a member owns nothing when
+	// it joins, and every response includes its assignment.
 	Incarnation int32 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// A static member's name.
+	// The instance id of a static member.
 	InstanceId *string `protobuf:"bytes,5,opt,name=instance_id,json=instanceId,proto3,oneof" json:"instance_id,omitempty"`
 	// The member's rack.
 	RackId *string `protobuf:"bytes,6,opt,name=rack_id,json=rackId,proto3,oneof" json:"rack_id,omitempty"`
-	// For people.
+	// The client id, for display.
 	ClientId *string `protobuf:"bytes,7,opt,name=client_id,json=clientId,proto3,oneof" json:"client_id,omitempty"`
-	// How long the member may take to give partitions up, in milliseconds.
+	// How long the member may take to revoke partitions, in milliseconds.
 	RebalanceTimeoutMs *int32 `protobuf:"varint,8,opt,name=rebalance_timeout_ms,json=rebalanceTimeoutMs,proto3,oneof" json:"rebalance_timeout_ms,omitempty"`
-	// What it subscribes to; set as a whole.
+	// The member's subscription, which is replaced as a whole.
 	Subscription *GroupSubscription `protobuf:"bytes,9,opt,name=subscription,proto3,oneof" json:"subscription,omitempty"`
-	// One of group.consumer.assignors; UNSUPPORTED_ASSIGNOR for any other.
+	// One of group.consumer.assignors. Any other name is UNSUPPORTED_ASSIGNOR.
 	Assignor *string `protobuf:"bytes,10,opt,name=assignor,proto3,oneof" json:"assignor,omitempty"`
-	// What it owns.
+	// The partitions that the member owns.
 	Owned *OwnedPartitions `protobuf:"bytes,11,opt,name=owned,proto3,oneof" json:"owned,omitempty"`
-	// Ask for a new target although nothing has changed (Kafka's enforceRebalance).
+	// Request a new target assignment even though nothing has changed (Kafka's enforceRebalance).
 	EnforceRebalance bool `protobuf:"varint,12,opt,name=enforce_rebalance,json=enforceRebalance,proto3" json:"enforce_rebalance,omitempty"`
-	// Where the member is, for people: set by a node that speaks for a client; else the peer's address.
+	// The client's host, for display. Set by a node that acts on behalf of a client; defaults to the peer's address.
 	ClientHost *string `protobuf:"bytes,13,opt,name=client_host,json=clientHost,proto3,oneof" json:"client_host,omitempty"`
-	// How long the coordinator may wait for something to tell the member, in milliseconds: a heartbeat that
-	// would learn nothing is answered when the member's assignment changes, or when this time is over. At most
-	// the heartbeat interval, which it is cut down to; 0: answer at once. Joining and leaving never wait.
+	// Long-poll timeout in milliseconds. If there is nothing new for the member, the coordinator holds the response until
+	// the assignment changes or this time expires. Capped at the heartbeat interval; 0 responds immediately. Joins and
+	// leaves never wait.
 	MaxWaitMs int32 `protobuf:"varint,14,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
-	// The topics of `subscription` are left out, and are as they were.
+	// The topics in `subscription` are omitted because they are unchanged.
 	SameTopics *bool `protobuf:"varint,15,opt,name=same_topics,json=sameTopics,proto3,oneof" json:"same_topics,omitempty"`
-	// The pattern of `subscription` is left out, and is as it was.
+	// The pattern in `subscription` is omitted because it is unchanged.
 	SamePattern *bool `protobuf:"varint,16,opt,name=same_pattern,json=samePattern,proto3,oneof" json:"same_pattern,omitempty"`
-	// Partitions that the member can work on now, its own and those of others, where it needs state for them; in
-	// heartbeats that join or have `enforce_rebalance`. A partition that its owner has named stays there until the member
-	// that is to get it has named it too, with all others of the same number that come with it. Members without this field
-	// get partitions at once. INVALID_REQUEST for too many.
+	// For stateful members: the partitions whose state the member has ready, whether or not it owns them. Sent in
+	// heartbeats that join or set `enforce_rebalance`. A partition that its owner reports as ready does not move until
+	// the target member reports it too, along with all partitions of the same number that move with it. Members that omit
+	// this field get partitions immediately. Too many partitions is INVALID_REQUEST.
 	Ready *ReadyPartitions `protobuf:"bytes,17,opt,name=ready,proto3,oneof" json:"ready,omitempty"`
-	// The member is removed when it has been silent for so long, in milliseconds; the nearest that group.min.session.timeout.ms
-	// and group.max.session.timeout.ms allow. Absent: as long as all members of the group.
+	// The member's session timeout in milliseconds, clamped between group.min.session.timeout.ms and
+	// group.max.session.timeout.ms. If absent, the group's session timeout applies.
 	SessionTimeoutMs *int32 `protobuf:"varint,18,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3,oneof" json:"session_timeout_ms,omitempty"`
 	// Set in every heartbeat by a node that serves the member's Subscribe stream. If such a member misses a heartbeat while
 	// another one joins with its instance id, or with its client id, host and subscription, the client is assumed to have
@@ -2386,10 +2389,10 @@ func (x *ConsumerGroupHeartbeatRequest) GetRelayed() bool {
 	return false
 }
 
-// What a member that needs state for its partitions has the state for.
+// The partitions whose state a stateful member has ready.
 type ReadyPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of the topics that it subscribes to.
+	// Partitions of any of the subscribed topics.
 	Partitions    []*GroupPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2432,12 +2435,12 @@ func (x *ReadyPartitions) GetPartitions() []*GroupPartition {
 	return nil
 }
 
-// Topics and pattern of a member.
+// The topics and pattern that a member subscribes to.
 type GroupSubscription struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic names.
 	Topics []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// A regular expression (RE2) for whole names; empty: none.
+	// A regular expression (RE2) that must match the whole topic name; empty for none.
 	Pattern       string `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2487,12 +2490,13 @@ func (x *GroupSubscription) GetPattern() string {
 	return ""
 }
 
-// What a member owns after it has applied an assignment.
+// The partitions that a member owns after applying an assignment.
 type OwnedPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version that it has applied: 0 before the first, and where a member that counts none does not know it.
+	// The assignment version that the member has applied. It is 0 before the first assignment, and if a member that does
+	// not track versions does not know it.
 	AppliedVersion int32 `protobuf:"varint,1,opt,name=applied_version,json=appliedVersion,proto3" json:"applied_version,omitempty"`
-	// All of them.
+	// All owned partitions.
 	Partitions    []*GroupPartition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2542,16 +2546,16 @@ func (x *OwnedPartitions) GetPartitions() []*GroupPartition {
 	return nil
 }
 
-// The coordinator's answer.
+// The coordinator's response to a heartbeat.
 type ConsumerGroupHeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The member's epoch from now on.
+	// The member epoch to use from now on.
 	MemberEpoch int32 `protobuf:"varint,1,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// Speak again within this many milliseconds.
+	// Send the next heartbeat within this many milliseconds.
 	HeartbeatIntervalMs int32 `protobuf:"varint,2,opt,name=heartbeat_interval_ms,json=heartbeatIntervalMs,proto3" json:"heartbeat_interval_ms,omitempty"`
-	// How long the member may be silent, in milliseconds.
+	// The member's session timeout, in milliseconds.
 	SessionTimeoutMs int32 `protobuf:"varint,3,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3" json:"session_timeout_ms,omitempty"`
-	// Absent where the member has applied what there is.
+	// Absent if the member has already applied the current assignment.
 	Assignment *GroupAssignment `protobuf:"bytes,4,opt,name=assignment,proto3" json:"assignment,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
@@ -2624,12 +2628,12 @@ func (x *ConsumerGroupHeartbeatResponse) GetError() *Error {
 	return nil
 }
 
-// All that a member may own.
+// The partitions that a member may own.
 type GroupAssignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Report it in `applied_version` with what is owned.
+	// The assignment's version. Report it in `applied_version` together with the owned partitions.
 	Version int32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// All, not only what is new.
+	// The full assignment, not only the changes.
 	Partitions    []*GroupPartition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2684,22 +2688,22 @@ type CommitOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Empty for a caller that is no member.
+	// Empty if the caller is not a member.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member's; -1 or absent for a caller that is no member.
+	// The member's epoch; -1 or absent if the caller is not a member.
 	MemberEpoch *int32 `protobuf:"varint,3,opt,name=member_epoch,json=memberEpoch,proto3,oneof" json:"member_epoch,omitempty"`
-	// The member's.
+	// The member's incarnation.
 	Incarnation int32 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// The member's, if it is static.
+	// The instance id, if the member is static.
 	InstanceId string `protobuf:"bytes,5,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// At least one.
+	// At least one offset.
 	Offsets []*OffsetToCommit `protobuf:"bytes,6,rep,name=offsets,proto3" json:"offsets,omitempty"`
-	// Commit them with this transaction: they count when it is committed, and are forgotten when it is aborted. Until
-	// then members that ask for them hear UNSTABLE_OFFSET_COMMIT. Absent: now.
+	// Commits the offsets as part of this transaction. They take effect if it commits and are discarded if it aborts.
+	// Until then, members that fetch them get UNSTABLE_OFFSET_COMMIT. If absent, the offsets take effect immediately.
 	Transaction *OffsetTransaction `protobuf:"bytes,7,opt,name=transaction,proto3" json:"transaction,omitempty"`
-	// With `transaction` and without a member id: the offsets are taken although the group has members, for a producer
-	// that does not know for which of them it commits. Only its transactional id then fences an earlier owner of the
-	// partitions. Absent: UNKNOWN_MEMBER_ID while the group has members.
+	// With `transaction` and no member id: accept the offsets even if the group has members, for a producer that does not
+	// know which member it commits for. An earlier owner of the partitions is then fenced only by the transactional id.
+	// If absent, such a commit fails with UNKNOWN_MEMBER_ID while the group has members.
 	ForAnyMember  *bool `protobuf:"varint,8,opt,name=for_any_member,json=forAnyMember,proto3,oneof" json:"for_any_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2791,14 +2795,14 @@ func (x *CommitOffsetsRequest) GetForAnyMember() bool {
 	return false
 }
 
-// The transaction of a producer.
+// Identifies a producer's transaction.
 type OffsetTransaction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's transactional.id.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// The producer's.
+	// The producer's id.
 	ProducerId int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// The producer's.
+	// The producer's epoch.
 	ProducerEpoch int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2855,29 +2859,29 @@ func (x *OffsetTransaction) GetProducerEpoch() int32 {
 	return 0
 }
 
-// One offset.
+// One offset to commit.
 type OffsetToCommit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of which partition.
+	// The partition.
 	Partition *GroupPartition `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The next offset to read.
 	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Leader epoch of the last record read; absent or -1 if not known.
+	// Leader epoch of the last record read; absent or -1 if unknown.
 	LeaderEpoch *int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
-	// At most offset.metadata.max.bytes.
+	// Metadata to commit with the offset, limited by offset.metadata.max.bytes.
 	Metadata string `protobuf:"bytes,4,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// How often the group has gone back in this partition when this was committed: what FetchOffsets said when the
-	// member was given the partition, and one more for each time that it has gone back since. A commit of a higher
-	// count takes the place of what is committed, also below it; of the same count, unless it is below; of a lower
-	// count it is late. One that is late is answered, and nothing changes. Absent: the count of what is committed.
-	// A caller that is no member need not count: its commits always take the place of what is committed.
+	// The number of times that the group has rewound this partition: the value that FetchOffsets returned when the member
+	// was assigned the partition, plus one for each rewind since. A commit with a higher count than the stored one
+	// replaces the committed offset, even with a lower offset. With the same count, it replaces the offset unless it is
+	// lower. With a lower count it is stale. A stale commit gets a response but changes nothing. Absent means the stored
+	// count. A caller that is not a member need not count: its commits always replace the committed offset.
 	Rewinds *int32 `protobuf:"varint,5,opt,name=rewinds,proto3,oneof" json:"rewinds,omitempty"`
-	// The offset is a copy of the one that the group has committed in the cluster that this topic mirrors. It does not
-	// expire (offsets.retention.minutes) before the topic is promoted; whoever copies it deletes it when the source does.
-	// Refused with POLICY_VIOLATION for a topic that is no mirror, and ignored in commits of members. Default: false.
+	// The offset is a copy of the group's committed offset in the cluster that this topic mirrors. It does not expire
+	// (offsets.retention.minutes) until the topic is promoted; the copier deletes it when the source does. Rejected with
+	// POLICY_VIOLATION if the topic is not a mirror, and ignored in commits by members. Default: false.
 	Mirrored *bool `protobuf:"varint,6,opt,name=mirrored,proto3,oneof" json:"mirrored,omitempty"`
-	// Takes the place of what is committed, whatever `rewinds` says: for members that do not count, and send each commit
-	// after the answer to the one before, as clients of Apache Kafka do. Default: false.
+	// Replace the committed offset regardless of `rewinds`. For members that do not count rewinds and wait for each
+	// response before sending the next commit, as Apache Kafka clients do. Default: false.
 	Replaces      *bool `protobuf:"varint,7,opt,name=replaces,proto3,oneof" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2962,12 +2966,12 @@ func (x *OffsetToCommit) GetReplaces() bool {
 	return false
 }
 
-// Answers.
+// The result for each partition.
 type CommitOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results []*CommittedOffsetResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Set when nothing of the request was done.
+	// Set if the whole request failed and nothing was committed.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3017,10 +3021,10 @@ func (x *CommitOffsetsResponse) GetError() *Error {
 	return nil
 }
 
-// What became of one.
+// The result for one partition.
 type CommittedOffsetResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
+	// The partition.
 	Partition *GroupPartition `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
@@ -3072,21 +3076,22 @@ func (x *CommittedOffsetResult) GetError() *Error {
 	return nil
 }
 
-// Asks how far a group has read.
+// Requests a group's committed offsets.
 type FetchOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Empty for a caller that is no member. A member that asks before it reads is refused when it is fenced.
+	// Empty if the caller is not a member. A fenced member's request is rejected, so it finds out before it starts
+	// reading.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member's; -1 or absent for a caller that is no member.
+	// The member's epoch; -1 or absent if the caller is not a member.
 	MemberEpoch *int32 `protobuf:"varint,3,opt,name=member_epoch,json=memberEpoch,proto3,oneof" json:"member_epoch,omitempty"`
-	// The member's.
+	// The member's incarnation.
 	Incarnation int32 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// Empty: everything that the group has committed.
+	// The partitions to return; empty means all that have a committed offset.
 	Partitions []*GroupPartition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Refuse to tell, with UNSTABLE_OFFSET_COMMIT, what an open transaction may change: for callers that will begin to
-	// read there. Members are always told so.
+	// Return UNSTABLE_OFFSET_COMMIT for offsets that an open transaction may change. For callers that will start reading
+	// at these offsets. Always applies to members.
 	RequireStable bool `protobuf:"varint,6,opt,name=require_stable,json=requireStable,proto3" json:"require_stable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3164,12 +3169,12 @@ func (x *FetchOffsetsRequest) GetRequireStable() bool {
 	return false
 }
 
-// Answers.
+// The committed offsets.
 type FetchOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request, or of topics and partitions.
+	// In request order, or sorted by topic and partition if all were requested.
 	Offsets []*FetchedOffset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
-	// Set when nothing can be said.
+	// Set if the whole request failed.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3219,27 +3224,28 @@ func (x *FetchOffsetsResponse) GetError() *Error {
 	return nil
 }
 
-// How far one partition was read.
+// The committed offset of one partition.
 type FetchedOffset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
+	// The partition.
 	Partition *GroupPartition `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The next offset to read; -1: nothing is committed.
+	// The next offset to read; -1 if none is committed.
 	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// -1: not known.
+	// The committed leader epoch; -1 if unknown.
 	LeaderEpoch int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// As it was committed.
+	// The metadata committed with the offset.
 	Metadata string `protobuf:"bytes,4,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// When it was committed, in milliseconds since 1970; -1: never.
+	// The commit time in milliseconds since the Unix epoch; -1 if none is committed.
 	CommitTimestampMs int64 `protobuf:"varint,5,opt,name=commit_timestamp_ms,json=commitTimestampMs,proto3" json:"commit_timestamp_ms,omitempty"`
 	// Absent on success.
 	Error *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
-	// How often the group has gone back in the partition: see OffsetToCommit.
+	// The number of times that the group has rewound the partition; see OffsetToCommit.
 	Rewinds int32 `protobuf:"varint,7,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
-	// It was committed as a copy, and nobody has committed here since: see OffsetToCommit.
+	// The offset was copied from a mirror's source, and nothing has been committed in this cluster since; see
+	// OffsetToCommit.
 	Mirrored *bool `protobuf:"varint,8,opt,name=mirrored,proto3,oneof" json:"mirrored,omitempty"`
-	// Nothing is committed, and the group had read a topic of this name that was deleted since: where its reader has not
-	// chosen an auto.offset.reset, it begins with the first record.
+	// No offset is committed, but the group had read a since-deleted topic of the same name. A consumer that has not set
+	// auto.offset.reset starts at the first record.
 	Recreated     *bool `protobuf:"varint,9,opt,name=recreated,proto3,oneof" json:"recreated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3338,12 +3344,12 @@ func (x *FetchedOffset) GetRecreated() bool {
 	return false
 }
 
-// Forgets offsets.
+// Deletes committed offsets.
 type DeleteOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// At least one.
+	// At least one partition.
 	Partitions    []*GroupPartition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3393,12 +3399,12 @@ func (x *DeleteOffsetsRequest) GetPartitions() []*GroupPartition {
 	return nil
 }
 
-// Answers.
+// The result for each partition.
 type DeleteOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request. GROUP_SUBSCRIBED_TO_TOPIC where members may be reading.
+	// In request order. GROUP_SUBSCRIBED_TO_TOPIC for partitions that members may be reading.
 	Results []*CommittedOffsetResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Set when nothing was done: GROUP_ID_NOT_FOUND and others.
+	// Set if the whole request failed, for example with GROUP_ID_NOT_FOUND.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3448,10 +3454,10 @@ func (x *DeleteOffsetsResponse) GetError() *Error {
 	return nil
 }
 
-// Asks for groups.
+// Requests a list of groups.
 type ListGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only groups in these states; empty: all.
+	// Filter by state; empty means all.
 	States        []GroupState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=barnabas.v1.GroupState" json:"states,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3494,12 +3500,12 @@ func (x *ListGroupsRequest) GetStates() []GroupState {
 	return nil
 }
 
-// Answers.
+// The matching groups.
 type ListGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In order of ids.
+	// Sorted by group id.
 	Groups []*ListedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Coordinators that did not answer: what they have is missing.
+	// Errors from coordinators that did not respond. Their groups are missing from the list.
 	Errors        []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3549,21 +3555,22 @@ func (x *ListGroupsResponse) GetErrors() []*Error {
 	return nil
 }
 
-// One group.
+// A group in a list.
 type ListedGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Where it stands.
+	// The group's state.
 	State GroupState `protobuf:"varint,2,opt,name=state,proto3,enum=barnabas.v1.GroupState" json:"state,omitempty"`
-	// How many members.
+	// Number of members.
 	Members int32 `protobuf:"varint,3,opt,name=members,proto3" json:"members,omitempty"`
-	// The broker that coordinates it.
+	// Broker id of the coordinator.
 	CoordinatorId int32 `protobuf:"varint,4,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
-	// Where the members assign, what they are: `consumer` for those of Kafka Streams, `connect` for workers of Kafka
-	// Connect. Empty where the coordinator assigns partitions, and where there are no members. `streams` for streams groups.
+	// The protocol type of a classic group, such as `consumer` for Kafka Streams or `connect` for Kafka Connect workers;
+	// `streams` for a streams group. Empty if the coordinator assigns partitions or the group has no members.
 	ProtocolType string `protobuf:"bytes,5,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
-	// A streams group that cannot be given tasks: topics are missing, or do not fit together. `state` is ASSIGNING then.
+	// True for a streams group that cannot be assigned tasks because its topics are missing or incompatible. `state` is
+	// then ASSIGNING.
 	NotReady      *bool `protobuf:"varint,6,opt,name=not_ready,json=notReady,proto3,oneof" json:"not_ready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3641,10 +3648,10 @@ func (x *ListedGroup) GetNotReady() bool {
 	return false
 }
 
-// Asks for groups in full.
+// Requests the details of groups.
 type DescribeGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At least one.
+	// At least one group id.
 	GroupIds      []string `protobuf:"bytes,1,rep,name=group_ids,json=groupIds,proto3" json:"group_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3687,10 +3694,10 @@ func (x *DescribeGroupsRequest) GetGroupIds() []string {
 	return nil
 }
 
-// Answers.
+// The details of each group.
 type DescribeGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Groups        []*DescribedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3733,26 +3740,27 @@ func (x *DescribeGroupsResponse) GetGroups() []*DescribedGroup {
 	return nil
 }
 
-// One group in full.
+// The details of one group.
 type DescribedGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Where it stands.
+	// The group's state.
 	State GroupState `protobuf:"varint,2,opt,name=state,proto3,enum=barnabas.v1.GroupState" json:"state,omitempty"`
-	// Grows when the members or what they subscribe to change.
+	// The group epoch, which increases when the members or their subscriptions change.
 	Epoch int32 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The epoch that the target assignment was made for.
+	// The group epoch for which the target assignment was computed.
 	TargetEpoch int32 `protobuf:"varint,4,opt,name=target_epoch,json=targetEpoch,proto3" json:"target_epoch,omitempty"`
-	// In order of ids.
+	// Sorted by member id.
 	Members []*DescribedMember `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
-	// The broker that coordinates it.
+	// Broker id of the coordinator.
 	CoordinatorId int32 `protobuf:"varint,6,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
-	// Absent on success: GROUP_ID_NOT_FOUND and others.
+	// Absent on success. Errors include GROUP_ID_NOT_FOUND.
 	Error *Error `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
-	// The assignor that made the target; where the members assign, the protocol that they have agreed on.
+	// The assignor that computed the target assignment. In a classic group, the protocol that the members agreed on.
 	Assignor string `protobuf:"bytes,8,opt,name=assignor,proto3" json:"assignor,omitempty"`
-	// As in ListedGroup. Such a group is RECONCILING while members join, and ASSIGNING until its leader has assigned.
+	// As in ListedGroup. A classic group is RECONCILING while members join, and ASSIGNING until its leader has submitted
+	// the assignments.
 	ProtocolType  string `protobuf:"bytes,9,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3851,26 +3859,26 @@ func (x *DescribedGroup) GetProtocolType() string {
 	return ""
 }
 
-// A member in full.
+// The details of one member.
 type DescribedMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id.
+	// The member's id.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// A static member's name; empty for others.
+	// The instance id of a static member; empty for dynamic members.
 	InstanceId string `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// Its rack.
+	// The member's rack.
 	RackId string `protobuf:"bytes,3,opt,name=rack_id,json=rackId,proto3" json:"rack_id,omitempty"`
-	// Its name for itself.
+	// The member's client id.
 	ClientId string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// Where it is.
+	// The member's host.
 	ClientHost string `protobuf:"bytes,5,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
-	// What it subscribes to.
+	// The member's subscription.
 	Subscription *GroupSubscription `protobuf:"bytes,6,opt,name=subscription,proto3" json:"subscription,omitempty"`
-	// How far it has come.
+	// The member's epoch.
 	Epoch int32 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// What it owns, including what it is giving up.
+	// The partitions that the member owns, including those being revoked.
 	Assignment []*GroupPartition `protobuf:"bytes,8,rep,name=assignment,proto3" json:"assignment,omitempty"`
-	// What it shall own.
+	// The member's target assignment.
 	Target        []*GroupPartition `protobuf:"bytes,9,rep,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3969,10 +3977,10 @@ func (x *DescribedMember) GetTarget() []*GroupPartition {
 	return nil
 }
 
-// Forgets groups.
+// Deletes groups.
 type DeleteGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At least one.
+	// At least one group id.
 	GroupIds      []string `protobuf:"bytes,1,rep,name=group_ids,json=groupIds,proto3" json:"group_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4015,10 +4023,10 @@ func (x *DeleteGroupsRequest) GetGroupIds() []string {
 	return nil
 }
 
-// Answers.
+// The result for each group.
 type DeleteGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results       []*DeletedGroup `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4061,12 +4069,12 @@ func (x *DeleteGroupsResponse) GetResults() []*DeletedGroup {
 	return nil
 }
 
-// What became of one.
+// The result for one group.
 type DeletedGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
+	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Absent on success: NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND.
+	// Absent on success. Errors include NON_EMPTY_GROUP and GROUP_ID_NOT_FOUND.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4116,7 +4124,7 @@ func (x *DeletedGroup) GetError() *Error {
 	return nil
 }
 
-// Asks who coordinates.
+// Requests the coordinators of groups.
 type FindCoordinatorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At least one group.id.
@@ -4162,10 +4170,10 @@ func (x *FindCoordinatorRequest) GetGroupIds() []string {
 	return nil
 }
 
-// Answers.
+// The coordinator of each group.
 type FindCoordinatorResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Coordinators  []*GroupCoordinator `protobuf:"bytes,1,rep,name=coordinators,proto3" json:"coordinators,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4208,18 +4216,18 @@ func (x *FindCoordinatorResponse) GetCoordinators() []*GroupCoordinator {
 	return nil
 }
 
-// Who coordinates a group.
+// The coordinator of one group.
 type GroupCoordinator struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which group.
+	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// The broker; -1 on failure.
+	// Broker id of the coordinator; -1 on failure.
 	BrokerId int32 `protobuf:"varint,2,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// host:port that it advertises.
+	// The coordinator's advertised host:port.
 	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// Partition of __consumer_offsets that the group belongs to.
 	Partition int32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Absent on success: COORDINATOR_NOT_AVAILABLE while the partition has no leader.
+	// Absent on success. COORDINATOR_NOT_AVAILABLE while the partition has no leader.
 	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4290,33 +4298,35 @@ func (x *GroupCoordinator) GetError() *Error {
 	return nil
 }
 
-// Joins a group whose members assign.
+// Joins a classic group.
 type JoinGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Kafka's group.id. INCONSISTENT_GROUP_PROTOCOL where the group has members to whom the coordinator assigns.
+	// Kafka's group.id. INCONSISTENT_GROUP_PROTOCOL if the group has members that use server-side assignment.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Chosen by the member, a UUID.
+	// A UUID chosen by the member.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member is new: the group need not know it. Otherwise it is told UNKNOWN_MEMBER_ID when its
-	// session has ended, and has to let its work go before it joins under another id.
+	// True for a new member, which the group need not know yet. Otherwise, a member whose session has expired gets
+	// UNKNOWN_MEMBER_ID, and must give up its work before it joins under a new id.
 	Begins bool `protobuf:"varint,3,opt,name=begins,proto3" json:"begins,omitempty"`
-	// A static member's name: a new one takes the place of the member that has it, and all assignments stay.
+	// The instance id of a static member. A new member with this id replaces the existing one, and all assignments are
+	// kept.
 	InstanceId string `protobuf:"bytes,4,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// What the members are, such as `consumer`: the same for all, and not empty.
+	// The protocol type, such as `consumer`. It must be non-empty and the same for all members.
 	ProtocolType string `protobuf:"bytes,5,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
-	// Ways to assign that the member knows, the best first. One that all know is taken.
+	// The assignment protocols that the member supports, in order of preference. The group chooses one that all members
+	// support.
 	Protocols []*GroupProtocol `protobuf:"bytes,6,rep,name=protocols,proto3" json:"protocols,omitempty"`
-	// The member is removed when it has been silent for so long; from group.min.session.timeout.ms to
-	// group.max.session.timeout.ms.
+	// The session timeout in milliseconds, between group.min.session.timeout.ms and group.max.session.timeout.ms. A
+	// member that is silent for this long is removed.
 	SessionTimeoutMs int32 `protobuf:"varint,7,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3" json:"session_timeout_ms,omitempty"`
-	// How long the others wait for this member to join again.
+	// How long a rebalance waits for this member to rejoin, in milliseconds.
 	RebalanceTimeoutMs int32 `protobuf:"varint,8,opt,name=rebalance_timeout_ms,json=rebalanceTimeoutMs,proto3" json:"rebalance_timeout_ms,omitempty"`
-	// For people.
+	// The client id, for display.
 	ClientId string `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// Where the member is, for people: set by a node that speaks for a client; else the peer's address.
+	// The client's host, for display. Set by a node that acts on behalf of a client; defaults to the peer's address.
 	ClientHost *string `protobuf:"bytes,10,opt,name=client_host,json=clientHost,proto3,oneof" json:"client_host,omitempty"`
-	// How long the answer may wait for others to join, in milliseconds; it comes with `waiting` then, and the member asks
-	// again with the same request. At most a third of its session timeout.
+	// How long the response may wait for other members to join, in milliseconds; at most a third of the session timeout.
+	// When it expires, the response has `waiting` set and the member repeats the request.
 	MaxWaitMs     int32 `protobuf:"varint,11,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4429,12 +4439,12 @@ func (x *JoinGroupRequest) GetMaxWaitMs() int32 {
 	return 0
 }
 
-// A way to assign.
+// An assignment protocol.
 type GroupProtocol struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Such as `range`, or `stream`.
+	// The protocol's name, such as `range` or `stream`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// For the leader: what it needs to know of the member.
+	// Member metadata that is passed to the leader.
 	Metadata      []byte `protobuf:"bytes,2,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4484,18 +4494,18 @@ func (x *GroupProtocol) GetMetadata() []byte {
 	return nil
 }
 
-// The group has come together.
+// The result of joining a classic group.
 type JoinGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Others have not joined yet: ask again. Nothing else is set.
+	// Other members have not joined yet; repeat the request. No other field is set.
 	Waiting bool `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// Grows each time that the group has come together.
+	// The generation, which increases with each completed join phase.
 	Generation int32 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	// The way to assign that was chosen.
+	// The chosen assignment protocol.
 	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	// Who assigns.
+	// Member id of the leader, which computes the assignments.
 	LeaderId string `protobuf:"bytes,4,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	// Told to the leader alone.
+	// The group's members. Sent only to the leader.
 	Members []*JoinedMember `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
@@ -4575,14 +4585,14 @@ func (x *JoinGroupResponse) GetError() *Error {
 	return nil
 }
 
-// A member as its leader sees it.
+// A member, as reported to the group's leader.
 type JoinedMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id.
+	// The member's id.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// A static member's name; empty for others.
+	// The instance id of a static member; empty for dynamic members.
 	InstanceId string `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// What it gave with the protocol that was chosen.
+	// The member's metadata for the chosen protocol.
 	Metadata      []byte `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4639,18 +4649,18 @@ func (x *JoinedMember) GetMetadata() []byte {
 	return nil
 }
 
-// Hands over, and asks for, assignments.
+// Requests the caller's assignment and, from the leader, submits all assignments.
 type SyncGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// The member's.
+	// The member's id.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member's, if it is static.
+	// The instance id, if the member is static.
 	InstanceId string `protobuf:"bytes,3,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// As JoinGroup told it; ILLEGAL_GENERATION for any other.
+	// The generation from JoinGroup. Any other is ILLEGAL_GENERATION.
 	Generation int32 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
-	// From the leader: one for each member. That of a member that is left out is empty.
+	// Set by the leader, one per member. An omitted member gets an empty assignment.
 	Assignments []*ClassicAssignment `protobuf:"bytes,5,rep,name=assignments,proto3" json:"assignments,omitempty"`
 	// As in JoinGroupRequest.
 	MaxWaitMs     int32 `protobuf:"varint,6,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
@@ -4730,12 +4740,12 @@ func (x *SyncGroupRequest) GetMaxWaitMs() int32 {
 	return 0
 }
 
-// What a member is to do.
+// The assignment of one classic group member.
 type ClassicAssignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whose.
+	// The member's id.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// As the members understand it.
+	// The assignment, which is opaque to the coordinator.
 	Assignment    []byte `protobuf:"bytes,2,opt,name=assignment,proto3" json:"assignment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4788,9 +4798,9 @@ func (x *ClassicAssignment) GetAssignment() []byte {
 // The caller's assignment.
 type SyncGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The leader has not assigned yet: ask again. Nothing else is set.
+	// The leader has not submitted the assignments yet; repeat the request. No other field is set.
 	Waiting bool `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// As the leader gave it.
+	// The assignment as submitted by the leader.
 	Assignment []byte `protobuf:"bytes,2,opt,name=assignment,proto3" json:"assignment,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
@@ -4849,16 +4859,16 @@ func (x *SyncGroupResponse) GetError() *Error {
 	return nil
 }
 
-// A sign of life.
+// The heartbeat of a classic group member.
 type HeartbeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// The member's.
+	// The member's id.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member's, if it is static.
+	// The instance id, if the member is static.
 	InstanceId string `protobuf:"bytes,3,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// As JoinGroup told it.
+	// The generation from JoinGroup.
 	Generation    int32 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4922,7 +4932,7 @@ func (x *HeartbeatRequest) GetGeneration() int32 {
 	return 0
 }
 
-// Answers.
+// The result of a heartbeat.
 type HeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absent on success.
@@ -4968,14 +4978,14 @@ func (x *HeartbeatResponse) GetError() *Error {
 	return nil
 }
 
-// Leaves.
+// Leaves a classic group.
 type LeaveGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// The member's. It may be empty where `instance_id` says who leaves.
+	// The member's id. It may be empty if `instance_id` identifies the member.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The member's, if it is static.
+	// The instance id, if the member is static.
 	InstanceId    string `protobuf:"bytes,3,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5032,7 +5042,7 @@ func (x *LeaveGroupRequest) GetInstanceId() string {
 	return ""
 }
 
-// Answers.
+// The result of leaving the group.
 type LeaveGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absent on success.

@@ -40,48 +40,51 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Consumer groups: members share the partitions of topics, and remember how far they have read. The
-// model is Kafka's KIP-848: the coordinator of the group assigns, members follow. Gateways serve every
-// call for every group. Brokers serve Subscribe for every group; the other calls they serve for groups
-// that they coordinate, and answer NOT_COORDINATOR for others, with the coordinator in
-// `Error.current_leader` where they know it. docs/protocols/groups.md has the sequences.
+// Consumer groups, whose members divide the partitions of topics among themselves and commit their offsets. The model
+// is Kafka's KIP-848: the group coordinator computes the assignment and members converge on it. Gateways serve every
+// call for every group. Brokers serve Subscribe for every group, and the other calls only for groups that they
+// coordinate. For other groups they return NOT_COORDINATOR, with the coordinator in `Error.current_leader` if known.
+// See docs/protocols/groups.md for the message sequences.
 type GroupServiceClient interface {
-	// A member in one stream: joins, is assigned partitions, is pushed their records under credits,
-	// acknowledges and commits. The open stream is the member's heartbeat. Closing it in good order
-	// leaves the group; a stream that breaks can be resumed, at any node, within the group's session
-	// timeout, and nothing moves. Errors that end it travel as status.
+	// Runs a group member on one stream: it joins, is assigned partitions, receives their records under credit-based flow
+	// control, acknowledges them and commits. The open stream serves as the member's heartbeat. Closing it gracefully
+	// leaves the group. A broken stream can be resumed at any node within the group's session timeout, without a
+	// rebalance. Fatal errors are returned as the gRPC status.
 	Subscribe(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SubscribeRequest, SubscribeResponse], error)
-	// The member's side of KIP-848 for clients that fetch themselves: join, live, confirm, leave.
+	// The KIP-848 heartbeat, for clients that do their own fetching. Members use it to join, stay alive, acknowledge
+	// assignments and leave.
 	ConsumerGroupHeartbeat(ctx context.Context, in *ConsumerGroupHeartbeatRequest, opts ...grpc.CallOption) (*ConsumerGroupHeartbeatResponse, error)
-	// Remembers how far a group has read: for a member, or, while the group is empty, for a caller that is no member.
-	// Where members assign, `member_epoch` is the generation.
+	// Commits offsets for a group. The caller must be a member unless the group is empty. In classic groups,
+	// `member_epoch` is the generation.
 	CommitOffsets(ctx context.Context, in *CommitOffsetsRequest, opts ...grpc.CallOption) (*CommitOffsetsResponse, error)
-	// How far a group has read.
+	// Returns a group's committed offsets.
 	FetchOffsets(ctx context.Context, in *FetchOffsetsRequest, opts ...grpc.CallOption) (*FetchOffsetsResponse, error)
-	// Forgets how far a group has read topics that none of its members subscribes to.
+	// Deletes a group's committed offsets for topics that none of its members subscribes to.
 	DeleteOffsets(ctx context.Context, in *DeleteOffsetsRequest, opts ...grpc.CallOption) (*DeleteOffsetsResponse, error)
-	// The groups that there are. A broker lists those that it coordinates, a gateway all.
+	// Lists groups. A broker lists those that it coordinates; a gateway lists all.
 	ListGroups(ctx context.Context, in *ListGroupsRequest, opts ...grpc.CallOption) (*ListGroupsResponse, error)
-	// Members of groups and what they own.
+	// Describes groups, with their members and assignments.
 	DescribeGroups(ctx context.Context, in *DescribeGroupsRequest, opts ...grpc.CallOption) (*DescribeGroupsResponse, error)
-	// Forgets groups without members, and what they have committed.
+	// Deletes empty groups and their committed offsets.
 	DeleteGroups(ctx context.Context, in *DeleteGroupsRequest, opts ...grpc.CallOption) (*DeleteGroupsResponse, error)
-	// Which broker coordinates a group. Creates __consumer_offsets where it is not there yet.
+	// Finds the broker that coordinates a group. Creates __consumer_offsets if it does not exist.
 	FindCoordinator(ctx context.Context, in *FindCoordinatorRequest, opts ...grpc.CallOption) (*FindCoordinatorResponse, error)
-	// Joins a group whose members assign the work themselves: Kafka's classic protocol, for work of any kind. One
-	// of the members is told to lead; it assigns the work, and hands the assignments over with SyncGroup. Answered once all
-	// members have joined, or its time is over.
+	// Joins a classic group: one that uses Kafka's classic protocol, in which members assign work of any kind among
+	// themselves. One member is chosen as the leader, computes the assignments and submits them with SyncGroup. Responds
+	// once all members have joined or the wait has timed out.
 	JoinGroup(ctx context.Context, in *JoinGroupRequest, opts ...grpc.CallOption) (*JoinGroupResponse, error)
-	// Hands over all assignments, from the leader, and tells the caller's. Answered once the leader has assigned.
+	// Returns the caller's assignment in a classic group. The leader also uses it to submit all assignments. Responds
+	// once the leader has done so.
 	SyncGroup(ctx context.Context, in *SyncGroupRequest, opts ...grpc.CallOption) (*SyncGroupResponse, error)
-	// A member's sign of life, where members assign. REBALANCE_IN_PROGRESS: join again.
+	// The heartbeat of a classic group member. On REBALANCE_IN_PROGRESS, the member must rejoin.
 	Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error)
-	// Leaves a group whose members assign.
+	// Leaves a classic group.
 	LeaveGroup(ctx context.Context, in *LeaveGroupRequest, opts ...grpc.CallOption) (*LeaveGroupResponse, error)
-	// Joins a streams group, lives, confirms tasks, and leaves: for instances of a stream processor, to whom the coordinator
-	// assigns tasks. CommitOffsets and FetchOffsets take its members. UNSUPPORTED_VERSION while streams.version is 0.
+	// The heartbeat of a streams group, whose members are stream processor instances that are assigned tasks by the
+	// coordinator. Members use it to join, stay alive, acknowledge tasks and leave, and can also call CommitOffsets and
+	// FetchOffsets. Fails with UNSUPPORTED_VERSION while streams.version is 0.
 	StreamsGroupHeartbeat(ctx context.Context, in *StreamsGroupHeartbeatRequest, opts ...grpc.CallOption) (*StreamsGroupHeartbeatResponse, error)
-	// Topologies of streams groups, their members and their tasks.
+	// Describes streams groups, with their topologies, members and tasks.
 	DescribeStreamsGroups(ctx context.Context, in *DescribeStreamsGroupsRequest, opts ...grpc.CallOption) (*DescribeStreamsGroupsResponse, error)
 }
 
@@ -250,48 +253,51 @@ func (c *groupServiceClient) DescribeStreamsGroups(ctx context.Context, in *Desc
 // All implementations must embed UnimplementedGroupServiceServer
 // for forward compatibility.
 //
-// Consumer groups: members share the partitions of topics, and remember how far they have read. The
-// model is Kafka's KIP-848: the coordinator of the group assigns, members follow. Gateways serve every
-// call for every group. Brokers serve Subscribe for every group; the other calls they serve for groups
-// that they coordinate, and answer NOT_COORDINATOR for others, with the coordinator in
-// `Error.current_leader` where they know it. docs/protocols/groups.md has the sequences.
+// Consumer groups, whose members divide the partitions of topics among themselves and commit their offsets. The model
+// is Kafka's KIP-848: the group coordinator computes the assignment and members converge on it. Gateways serve every
+// call for every group. Brokers serve Subscribe for every group, and the other calls only for groups that they
+// coordinate. For other groups they return NOT_COORDINATOR, with the coordinator in `Error.current_leader` if known.
+// See docs/protocols/groups.md for the message sequences.
 type GroupServiceServer interface {
-	// A member in one stream: joins, is assigned partitions, is pushed their records under credits,
-	// acknowledges and commits. The open stream is the member's heartbeat. Closing it in good order
-	// leaves the group; a stream that breaks can be resumed, at any node, within the group's session
-	// timeout, and nothing moves. Errors that end it travel as status.
+	// Runs a group member on one stream: it joins, is assigned partitions, receives their records under credit-based flow
+	// control, acknowledges them and commits. The open stream serves as the member's heartbeat. Closing it gracefully
+	// leaves the group. A broken stream can be resumed at any node within the group's session timeout, without a
+	// rebalance. Fatal errors are returned as the gRPC status.
 	Subscribe(grpc.BidiStreamingServer[SubscribeRequest, SubscribeResponse]) error
-	// The member's side of KIP-848 for clients that fetch themselves: join, live, confirm, leave.
+	// The KIP-848 heartbeat, for clients that do their own fetching. Members use it to join, stay alive, acknowledge
+	// assignments and leave.
 	ConsumerGroupHeartbeat(context.Context, *ConsumerGroupHeartbeatRequest) (*ConsumerGroupHeartbeatResponse, error)
-	// Remembers how far a group has read: for a member, or, while the group is empty, for a caller that is no member.
-	// Where members assign, `member_epoch` is the generation.
+	// Commits offsets for a group. The caller must be a member unless the group is empty. In classic groups,
+	// `member_epoch` is the generation.
 	CommitOffsets(context.Context, *CommitOffsetsRequest) (*CommitOffsetsResponse, error)
-	// How far a group has read.
+	// Returns a group's committed offsets.
 	FetchOffsets(context.Context, *FetchOffsetsRequest) (*FetchOffsetsResponse, error)
-	// Forgets how far a group has read topics that none of its members subscribes to.
+	// Deletes a group's committed offsets for topics that none of its members subscribes to.
 	DeleteOffsets(context.Context, *DeleteOffsetsRequest) (*DeleteOffsetsResponse, error)
-	// The groups that there are. A broker lists those that it coordinates, a gateway all.
+	// Lists groups. A broker lists those that it coordinates; a gateway lists all.
 	ListGroups(context.Context, *ListGroupsRequest) (*ListGroupsResponse, error)
-	// Members of groups and what they own.
+	// Describes groups, with their members and assignments.
 	DescribeGroups(context.Context, *DescribeGroupsRequest) (*DescribeGroupsResponse, error)
-	// Forgets groups without members, and what they have committed.
+	// Deletes empty groups and their committed offsets.
 	DeleteGroups(context.Context, *DeleteGroupsRequest) (*DeleteGroupsResponse, error)
-	// Which broker coordinates a group. Creates __consumer_offsets where it is not there yet.
+	// Finds the broker that coordinates a group. Creates __consumer_offsets if it does not exist.
 	FindCoordinator(context.Context, *FindCoordinatorRequest) (*FindCoordinatorResponse, error)
-	// Joins a group whose members assign the work themselves: Kafka's classic protocol, for work of any kind. One
-	// of the members is told to lead; it assigns the work, and hands the assignments over with SyncGroup. Answered once all
-	// members have joined, or its time is over.
+	// Joins a classic group: one that uses Kafka's classic protocol, in which members assign work of any kind among
+	// themselves. One member is chosen as the leader, computes the assignments and submits them with SyncGroup. Responds
+	// once all members have joined or the wait has timed out.
 	JoinGroup(context.Context, *JoinGroupRequest) (*JoinGroupResponse, error)
-	// Hands over all assignments, from the leader, and tells the caller's. Answered once the leader has assigned.
+	// Returns the caller's assignment in a classic group. The leader also uses it to submit all assignments. Responds
+	// once the leader has done so.
 	SyncGroup(context.Context, *SyncGroupRequest) (*SyncGroupResponse, error)
-	// A member's sign of life, where members assign. REBALANCE_IN_PROGRESS: join again.
+	// The heartbeat of a classic group member. On REBALANCE_IN_PROGRESS, the member must rejoin.
 	Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error)
-	// Leaves a group whose members assign.
+	// Leaves a classic group.
 	LeaveGroup(context.Context, *LeaveGroupRequest) (*LeaveGroupResponse, error)
-	// Joins a streams group, lives, confirms tasks, and leaves: for instances of a stream processor, to whom the coordinator
-	// assigns tasks. CommitOffsets and FetchOffsets take its members. UNSUPPORTED_VERSION while streams.version is 0.
+	// The heartbeat of a streams group, whose members are stream processor instances that are assigned tasks by the
+	// coordinator. Members use it to join, stay alive, acknowledge tasks and leave, and can also call CommitOffsets and
+	// FetchOffsets. Fails with UNSUPPORTED_VERSION while streams.version is 0.
 	StreamsGroupHeartbeat(context.Context, *StreamsGroupHeartbeatRequest) (*StreamsGroupHeartbeatResponse, error)
-	// Topologies of streams groups, their members and their tasks.
+	// Describes streams groups, with their topologies, members and tasks.
 	DescribeStreamsGroups(context.Context, *DescribeStreamsGroupsRequest) (*DescribeStreamsGroupsResponse, error)
 	mustEmbedUnimplementedGroupServiceServer()
 }

@@ -21,17 +21,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a history is about.
+// The kind of entity that a history describes.
 type HistorySubject int32
 
 const (
 	// The same as BROKER.
 	HistorySubject_HISTORY_SUBJECT_UNSPECIFIED HistorySubject = 0
-	// The broker as a whole, without internal topics: records_in, bytes_in, records_out and bytes_out.
+	// The broker as a whole, excluding internal topics: records_in, bytes_in, records_out and bytes_out.
 	HistorySubject_HISTORY_SUBJECT_BROKER HistorySubject = 1
-	// Each topic of which it leads partitions, with the metrics of a broker.
+	// Each topic with partitions that the broker leads. The metrics are the same as for BROKER.
 	HistorySubject_HISTORY_SUBJECT_TOPIC HistorySubject = 2
-	// Each consumer group that it coordinates: lag, in records, and committed, the sum of its committed offsets.
+	// Each consumer group that the broker coordinates: lag, in records, and committed, the sum of its committed offsets.
 	HistorySubject_HISTORY_SUBJECT_GROUP HistorySubject = 3
 	// The disk of each log directory: used_bytes and total_bytes.
 	HistorySubject_HISTORY_SUBJECT_DISK HistorySubject = 4
@@ -82,16 +82,16 @@ func (HistorySubject) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_history_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Asks for histories.
+// Requests metric histories.
 type DescribeHistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of these brokers; empty means all.
+	// The brokers to query; empty means all.
 	BrokerIds []int32 `protobuf:"varint,1,rep,packed,name=broker_ids,json=brokerIds,proto3" json:"broker_ids,omitempty"`
-	// What about.
+	// The kind of entity to report on.
 	Subject HistorySubject `protobuf:"varint,2,opt,name=subject,proto3,enum=barnabas.v1.HistorySubject" json:"subject,omitempty"`
-	// Of these topics, groups or directories, 1,000 at most; empty means all that the broker knows.
+	// Up to 1,000 topics, groups or directories; empty means all that the broker knows.
 	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
-	// From this time on, in milliseconds since 1970; 0 means all that is kept.
+	// The start time in milliseconds since the Unix epoch; 0 means the whole retained history.
 	SinceMs       int64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -155,10 +155,10 @@ func (x *DescribeHistoryRequest) GetSinceMs() int64 {
 	return 0
 }
 
-// Histories.
+// The history of each broker.
 type DescribeHistoryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By broker id.
+	// Sorted by broker id.
 	Brokers       []*BrokerHistory `protobuf:"bytes,1,rep,name=brokers,proto3" json:"brokers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -201,18 +201,18 @@ func (x *DescribeHistoryResponse) GetBrokers() []*BrokerHistory {
 	return nil
 }
 
-// What a broker has measured. Intervals of all brokers begin at the same times.
+// The history of one broker. Intervals are aligned across brokers.
 type BrokerHistory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which broker.
+	// Broker id.
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// When the first interval began, in milliseconds since 1970.
+	// The start of the first interval, in milliseconds since the Unix epoch.
 	StartMs int64 `protobuf:"varint,2,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
-	// How long each interval is, in milliseconds.
+	// The length of each interval, in milliseconds.
 	IntervalMs int32 `protobuf:"varint,3,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
-	// By name. At most 1,000 names are kept: those that were busy last.
+	// Sorted by name. Only the 1,000 most recently active names are retained.
 	Series []*HistorySeries `protobuf:"bytes,4,rep,name=series,proto3" json:"series,omitempty"`
-	// Why it has not answered; absent on success.
+	// Why the broker did not respond; absent on success.
 	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -286,12 +286,12 @@ func (x *BrokerHistory) GetError() *Error {
 // One metric of one subject.
 type HistorySeries struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the topic, the group or the directory; empty for the broker.
+	// The name of the topic, group or directory; empty for the broker.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// See HistorySubject.
+	// The metric's name; see HistorySubject.
 	Metric string `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"`
-	// One for each interval, the last of which is not over yet. What is counted is the sum within the interval, the rest is
-	// the value at its end. NaN where nothing was measured.
+	// One value per interval; the last interval is still in progress. Counters give the sum over the interval, and gauges
+	// the value at its end. NaN if there was no measurement.
 	Values        []float64 `protobuf:"fixed64,3,rep,packed,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// What brokers have measured of themselves in the last hours, for people who look before anyone has set up monitoring.
-// Brokers keep it in memory, so it begins anew when they start. Served by gateways and brokers.
+// Broker metrics of the last few hours, available without external monitoring. Brokers keep this history in memory, so
+// a restart clears it. Served by gateways and brokers.
 type HistoryServiceClient interface {
-	// Asks each broker for its own history. Needs DESCRIBE on the cluster.
+	// Collects the history of each broker. Requires DESCRIBE on the cluster.
 	DescribeHistory(ctx context.Context, in *DescribeHistoryRequest, opts ...grpc.CallOption) (*DescribeHistoryResponse, error)
 }
 
@@ -55,10 +55,10 @@ func (c *historyServiceClient) DescribeHistory(ctx context.Context, in *Describe
 // All implementations must embed UnimplementedHistoryServiceServer
 // for forward compatibility.
 //
-// What brokers have measured of themselves in the last hours, for people who look before anyone has set up monitoring.
-// Brokers keep it in memory, so it begins anew when they start. Served by gateways and brokers.
+// Broker metrics of the last few hours, available without external monitoring. Brokers keep this history in memory, so
+// a restart clears it. Served by gateways and brokers.
 type HistoryServiceServer interface {
-	// Asks each broker for its own history. Needs DESCRIBE on the cluster.
+	// Collects the history of each broker. Requires DESCRIBE on the cluster.
 	DescribeHistory(context.Context, *DescribeHistoryRequest) (*DescribeHistoryResponse, error)
 	mustEmbedUnimplementedHistoryServiceServer()
 }

@@ -21,17 +21,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How much durability an answer promises.
+// The durability that a successful response guarantees.
 type Acks int32
 
 const (
 	// The same as ALL.
 	Acks_ACKS_UNSPECIFIED Acks = 0
-	// Every in-sync replica has the records as durably as flush.messages asks; Kafka's acks=all.
+	// Every in-sync replica has stored the records as durably as flush.messages requires; Kafka's acks=all.
 	Acks_ACKS_ALL Acks = 1
-	// The leader has them; Kafka's acks=1.
+	// The leader has stored the records; Kafka's acks=1.
 	Acks_ACKS_LEADER Acks = 2
-	// No promise and, on ProduceStream, no answer; Kafka's acks=0.
+	// No guarantee, and no response on ProduceStream; Kafka's acks=0.
 	Acks_ACKS_NONE Acks = 3
 )
 
@@ -78,27 +78,28 @@ func (Acks) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Batches or records for partitions.
+// Batches or records to append.
 type ProduceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Default ALL.
 	Acks Acks `protobuf:"varint,1,opt,name=acks,proto3,enum=barnabas.v1.Acks" json:"acks,omitempty"`
-	// How long to wait for `acks`, in milliseconds; 0 means 30,000. After it the entry fails with
-	// REQUEST_TIMED_OUT, and whether the records stay is unknown.
+	// How long to wait for `acks`, in milliseconds; 0 means 30,000. On timeout the entry fails with REQUEST_TIMED_OUT,
+	// and the records may or may not have been written.
 	TimeoutMs int32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// At least one. One request may carry many partitions, and a partition more than once.
+	// At least one. A request may contain many partitions, and the same partition more than once.
 	Entries []*ProduceEntry `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
-	// Kafka's transactional.id, where batches are transactional; else absent. Their partitions join the transaction
-	// of the batches' producer by themselves; see TransactionService. Not with records (INVALID_REQUEST): those go by
-	// Transact. A batch with a producer id and without the transactional flag is a whole transaction: see direct_commits of
+	// Kafka's transactional.id; set it only for transactional batches. Their partitions are added to the producer's
+	// transaction automatically; see TransactionService. Not allowed with records (INVALID_REQUEST): use Transact for
+	// those. A batch that has a producer id but no transactional flag is a complete transaction: see direct_commits in
 	// InitTransactionsResponse.
 	TransactionalId *string `protobuf:"bytes,4,opt,name=transactional_id,json=transactionalId,proto3,oneof" json:"transactional_id,omitempty"`
-	// For Produce with records: chosen by the client, another one for each request, and the same when that is sent
-	// again, to whatever node. What was written is not written again for 10 minutes at least; the answer tells where it
-	// stands. 1 to 255 characters. Needs acks ALL; the records of one partition make one batch (MESSAGE_TOO_LARGE).
+	// Makes Produce with records idempotent. The client chooses a unique id for each request and reuses it for retries,
+	// to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. 1 to 255
+	// characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE).
 	RequestId *string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
-	// Transactional batches join no transaction at the coordinator: it notes their partitions, where the producer then
-	// writes without asking until its epoch is raised. See leader_commits of InitTransactionsResponse.
+	// Registers the partitions of transactional batches with the coordinator instead of adding them to a transaction. The
+	// producer can then write to them without contacting the coordinator until its epoch is bumped. See leader_commits in
+	// InitTransactionsResponse.
 	RegistersPartitions *bool `protobuf:"varint,6,opt,name=registers_partitions,json=registersPartitions,proto3,oneof" json:"registers_partitions,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -176,15 +177,16 @@ func (x *ProduceRequest) GetRegistersPartitions() bool {
 	return false
 }
 
-// What goes to one partition, or, as records, to one topic.
+// The data for one partition or, in the case of records, for one topic.
 type ProduceEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Topic name. Unknown topics are created only where auto.create.topics.enable is true.
+	// Topic name. An unknown topic is created only if auto.create.topics.enable is true.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0. Required with `batch` and on brokers. A gateway that gets records without
-	// it picks by the key's hash as Kafka's default partitioner does (murmur2), else sticky.
+	// Partition number, starting at 0. Required with `batch`, and on brokers. If it is absent, a gateway partitions
+	// records by key hash, like Kafka's default partitioner (murmur2), and uses sticky partitioning for records without a
+	// key.
 	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
-	// What to append.
+	// The data to append.
 	//
 	// Types that are valid to be assigned to Payload:
 	//
@@ -192,13 +194,12 @@ type ProduceEntry struct {
 	//	*ProduceEntry_Records
 	//	*ProduceEntry_Conditional
 	Payload isProduceEntry_Payload `protobuf_oneof:"payload"`
-	// The highest leader epoch of the partition that the client knows; absent or -1 if none. A server
-	// that knows only lower ones is behind (a leader that has been succeeded and has not heard of it):
-	// it refuses the entry with UNKNOWN_LEADER_EPOCH and writes nothing, so that it cannot say of a
-	// sequence what only its successor knows (KIP-320).
+	// The highest leader epoch that the client has seen for the partition; absent or -1 if none. A server that knows only
+	// lower epochs is stale, such as a former leader that has not learned of its successor. It rejects the entry with
+	// UNKNOWN_LEADER_EPOCH and writes nothing, so it never validates sequence numbers against outdated state (KIP-320).
 	CurrentLeaderEpoch *int32 `protobuf:"varint,5,opt,name=current_leader_epoch,json=currentLeaderEpoch,proto3,oneof" json:"current_leader_epoch,omitempty"`
-	// W3C trace context of the sender of the entry. Servers that trace record their part of it; absent: the call's
-	// `traceparent` header, if it has one. Any other text counts as absent.
+	// The sender's W3C trace context, under which servers with tracing enabled record their spans. If absent, the call's
+	// `traceparent` header is used, if any. A malformed value is treated as absent.
 	Traceparent   *string `protobuf:"bytes,7,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -301,7 +302,7 @@ type isProduceEntry_Payload interface {
 }
 
 type ProduceEntry_Batch struct {
-	// Kafka record batches, format v2, one after another, offsets from 0 in each.
+	// Concatenated Kafka record batches in format v2. Offsets start at 0 in each batch.
 	Batch []byte `protobuf:"bytes,3,opt,name=batch,proto3,oneof"`
 }
 
@@ -311,7 +312,8 @@ type ProduceEntry_Records struct {
 }
 
 type ProduceEntry_Conditional struct {
-	// Either of these, on a condition. A server that does not know conditions refuses the entry (INVALID_REQUEST).
+	// A batch or records to append conditionally. A server that does not support conditions rejects the entry
+	// (INVALID_REQUEST).
 	Conditional *ConditionalAppend `protobuf:"bytes,6,opt,name=conditional,proto3,oneof"`
 }
 
@@ -321,21 +323,23 @@ func (*ProduceEntry_Records) isProduceEntry_Payload() {}
 
 func (*ProduceEntry_Conditional) isProduceEntry_Payload() {}
 
-// Appended only if nothing has come since the client looked: all conditions hold when the leader appends, or the entry
-// fails with APPEND_CONFLICT and nothing of it is written. At least one condition. Records of an entry stand together.
-// A batch with producer id and sequence, or a request with a request_id, may be sent again: what was written is found.
+// An append with optimistic concurrency control. All conditions must hold when the leader appends; otherwise the entry
+// fails with APPEND_CONFLICT and none of it is written. At least one condition is required. The records of an entry are
+// written contiguously. A batch with a producer id and sequence number, or a request with a request_id, is safe to
+// retry: the server recognizes the earlier write.
 type ConditionalAppend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What to append.
+	// The data to append.
 	//
 	// Types that are valid to be assigned to Payload:
 	//
 	//	*ConditionalAppend_Batch
 	//	*ConditionalAppend_Records
 	Payload isConditionalAppend_Payload `protobuf_oneof:"payload"`
-	// The partition's log ends here: the offset that its next record gets. Markers of transactions take offsets too.
+	// The expected log end offset, which is the offset of the partition's next record. Transaction markers also occupy
+	// offsets.
 	ExpectedEndOffset *int64 `protobuf:"varint,3,opt,name=expected_end_offset,json=expectedEndOffset,proto3,oneof" json:"expected_end_offset,omitempty"`
-	// What the client knows of keys. Needs key.index.enable on the topic (INVALID_REQUEST). At most 100.
+	// The expected last offsets of up to 100 keys. Requires key.index.enable on the topic (INVALID_REQUEST otherwise).
 	Keys          []*ExpectedKey `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -415,13 +419,13 @@ type isConditionalAppend_Payload interface {
 }
 
 type ConditionalAppend_Batch struct {
-	// One Kafka record batch, format v2. Needs `partition`.
+	// One Kafka record batch in format v2. Requires `partition`.
 	Batch []byte `protobuf:"bytes,1,opt,name=batch,proto3,oneof"`
 }
 
 type ConditionalAppend_Records struct {
-	// Records for the server to batch; without `partition` they go where the first key of `keys` belongs, else the
-	// first record's.
+	// Records for the server to batch. Without `partition`, they go to the partition of the first key in `keys`, or
+	// else to that of the first record.
 	Records *RecordList `protobuf:"bytes,2,opt,name=records,proto3,oneof"`
 }
 
@@ -429,12 +433,12 @@ func (*ConditionalAppend_Batch) isConditionalAppend_Payload() {}
 
 func (*ConditionalAppend_Records) isConditionalAppend_Payload() {}
 
-// The last record that a client knows of a key.
+// The record that the client expects to be the latest for a key.
 type ExpectedKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Offset of its last record, tombstones included; -1: the key has none.
+	// Offset of the key's last record, including tombstones; -1 if the key must have no records.
 	LastOffset    int64 `protobuf:"varint,2,opt,name=last_offset,json=lastOffset,proto3" json:"last_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -487,7 +491,7 @@ func (x *ExpectedKey) GetLastOffset() int64 {
 // A list of records.
 type RecordList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In order.
+	// The records, in order.
 	Records       []*Record `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -530,14 +534,14 @@ func (x *RecordList) GetRecords() []*Record {
 	return nil
 }
 
-// What became of each entry.
+// The result of each entry.
 type ProduceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request's entries; entries of records that a gateway spread over several
-	// partitions have one result for each partition.
+	// In the order of the request's entries. An entry whose records a gateway spread over several partitions has one
+	// result per partition.
 	Results []*ProduceResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// The caller is over its quota: a call waited this many milliseconds, or its stream is not read from for so long.
-	// Absent: it is not.
+	// Set if the caller has exceeded its quota: the milliseconds for which the call was delayed, or for which the server
+	// stops reading the stream.
 	ThrottleTimeMs *int32 `protobuf:"varint,2,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -587,25 +591,25 @@ func (x *ProduceResponse) GetThrottleTimeMs() int32 {
 	return 0
 }
 
-// What became of one entry.
+// The result of one entry.
 type ProduceResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Index of the entry in the request.
 	Entry int32 `protobuf:"varint,1,opt,name=entry,proto3" json:"entry,omitempty"`
 	// Topic name.
 	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition appended to.
+	// The partition that the records were appended to.
 	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Offset of the entry's first record; -1 on failure and with acks 0.
 	BaseOffset int64 `protobuf:"varint,4,opt,name=base_offset,json=baseOffset,proto3" json:"base_offset,omitempty"`
-	// Broker's time of the append in milliseconds where the topic has LogAppendTime, else -1.
+	// The broker's append time in milliseconds if the topic uses LogAppendTime; otherwise -1.
 	LogAppendTimeMs int64 `protobuf:"varint,5,opt,name=log_append_time_ms,json=logAppendTimeMs,proto3" json:"log_append_time_ms,omitempty"`
-	// First offset the partition still has; -1 on failure, with acks 0, and where a gateway has
-	// batched the records with those of others.
+	// The partition's log start offset. It is -1 on failure, with acks 0, and if a gateway batched the records with those
+	// of other requests.
 	LogStartOffset int64 `protobuf:"varint,6,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
 	// Absent on success.
 	Error *Error `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
-	// Which records of the entry went here, as indexes into its record list. Empty when all did.
+	// The records that went to this partition, as indexes into the entry's record list. Empty if all of them did.
 	RecordIndexes []int32 `protobuf:"varint,8,rep,packed,name=record_indexes,json=recordIndexes,proto3" json:"record_indexes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -700,17 +704,17 @@ func (x *ProduceResult) GetRecordIndexes() []int32 {
 // One request on a ProduceStream.
 type ProduceStreamRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client, below 2^53, unique among its requests on their way on this stream.
+	// Chosen by the client. Must be below 2^53 and unique among the in-flight requests on this stream.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// What to append.
+	// The data to append.
 	Request *ProduceRequest `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
-	// The client takes the results of one request in several answers, so that entries which are done need
-	// not wait for others that are slow. A server may answer at once all the same.
+	// Allows the server to split the results of this request over several responses, so that finished entries do not wait
+	// for slow ones. The server may still send a single response.
 	AnswerEarly bool `protobuf:"varint,3,opt,name=answer_early,json=answerEarly,proto3" json:"answer_early,omitempty"`
 	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
 	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-	// at least.
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+	// 30,000 ms.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -774,16 +778,16 @@ func (x *ProduceStreamRequest) GetHeartbeat() bool {
 	return false
 }
 
-// One answer on a ProduceStream.
+// One response on a ProduceStream.
 type ProduceStreamResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The request's.
+	// The correlation id of the request.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// What became of its entries; absent when `error` is set. With `more`, of some of them.
+	// The results of the request's entries, or of some of them if `more` is set. Absent if `error` is set.
 	Response *ProduceResponse `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
-	// Set when the request as a whole was refused; the stream goes on.
+	// Set if the whole request was rejected. The stream stays open.
 	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	// Other results of this request follow under the same correlation id. Never without `answer_early`.
+	// More results for this request follow under the same correlation id. Set only if the request had `answer_early`.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
@@ -857,10 +861,10 @@ func (x *ProduceStreamResponse) GetHeartbeat() bool {
 	return false
 }
 
-// What a client says on a Fetch stream.
+// A client message on a Fetch stream.
 type FetchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The kind of request.
 	//
 	// Types that are valid to be assigned to Request:
 	//
@@ -870,8 +874,8 @@ type FetchRequest struct {
 	Request isFetchRequest_Request `protobuf_oneof:"request"`
 	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
 	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-	// at least.
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+	// 30,000 ms.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -958,12 +962,12 @@ type FetchRequest_Subscribe struct {
 }
 
 type FetchRequest_Unsubscribe struct {
-	// Stop pushing a partition. Answered by `ended`; nothing of the subscription follows it.
+	// Stop pushing a partition. The server confirms with `ended`, the last message of the subscription.
 	Unsubscribe *FetchUnsubscribe `protobuf:"bytes,2,opt,name=unsubscribe,proto3,oneof"`
 }
 
 type FetchRequest_Credit struct {
-	// Allow more bytes.
+	// Grant more byte credit.
 	Credit *FetchCredit `protobuf:"bytes,3,opt,name=credit,proto3,oneof"`
 }
 
@@ -973,45 +977,43 @@ func (*FetchRequest_Unsubscribe) isFetchRequest_Request() {}
 
 func (*FetchRequest_Credit) isFetchRequest_Request() {}
 
-// Asks for a partition's batches from an offset on.
+// Subscribes to a partition's batches, starting at an offset.
 type FetchSubscribe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client, unique among the stream's live subscriptions.
+	// Chosen by the client. Must be unique among the stream's active subscriptions.
 	SubscriptionId uint32 `protobuf:"varint,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
 	// Topic name.
 	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
-	// First offset wanted. The first batch may begin before it: skip what is below. Outside of the
-	// log: the subscription ends with OFFSET_OUT_OF_RANGE.
+	// The first offset to fetch. The first batch may start earlier; the client must skip the records below this offset.
+	// If the offset is outside the log, the subscription ends with OFFSET_OUT_OF_RANGE.
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
-	// The leader epoch that the client knows; -1 or absent if none. Older than the leader's:
-	// FENCED_LEADER_EPOCH, except at a gateway, which follows leaders itself; newer: UNKNOWN_LEADER_EPOCH.
+	// The leader epoch known to the client; -1 or absent if none. An epoch older than the leader's fails with
+	// FENCED_LEADER_EPOCH, except at a gateway, which tracks leaders itself. A newer one fails with UNKNOWN_LEADER_EPOCH.
 	LeaderEpoch *int32 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
 	// Default READ_UNCOMMITTED.
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel" json:"isolation_level,omitempty"`
-	// At most this many bytes of batches in one message, but always at least one batch; 0 means
-	// 1,048,576 (Kafka's max.partition.fetch.bytes).
+	// Maximum bytes of batches per message; at least one batch is always sent. 0 means 1,048,576 (Kafka's
+	// max.partition.fetch.bytes).
 	MaxBytes int32 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// Hold data back until this many bytes are readable ...
+	// Delay sending until this many bytes are readable or `max_wait_ms` expires.
 	MinBytes int32 `protobuf:"varint,8,opt,name=min_bytes,json=minBytes,proto3" json:"min_bytes,omitempty"`
-	// ... or this many milliseconds have passed since the first was; 0 means 500.
+	// Maximum wait for `min_bytes`, in milliseconds from when the first byte became readable; 0 means 500.
 	MaxWaitMs int32 `protobuf:"varint,9,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
-	// The leader epoch in the header of the batch that holds the record before `offset`, where the
-	// client has read it; -1 or absent otherwise. If the leader's log has no such epoch there, records
-	// that the client has read are gone (an unclean election): the subscription ends with
-	// OFFSET_OUT_OF_RANGE and `diverging` (KIP-320). Newer than the epoch of the broker, which is then
-	// behind what the client has read: UNKNOWN_LEADER_EPOCH. A topic that was deleted and made again
-	// begins with epoch 0: a client that sees another topic id must not send an epoch of the old one.
+	// The leader epoch in the header of the batch that contains the record before `offset`, if the client has read it;
+	// otherwise -1 or absent. If the leader's log does not have that epoch at that offset, records that the client has
+	// read were lost in an unclean election, and the subscription ends with OFFSET_OUT_OF_RANGE and `diverging`
+	// (KIP-320). If it is newer than the broker's epoch, the broker is stale and returns UNKNOWN_LEADER_EPOCH. A
+	// re-created topic starts at epoch 0, so a client that sees a new topic id must not send an epoch from the old topic.
 	LastFetchedEpoch *int32 `protobuf:"varint,10,opt,name=last_fetched_epoch,json=lastFetchedEpoch,proto3,oneof" json:"last_fetched_epoch,omitempty"`
-	// The rack in which the client stands (Kafka's client.rack); absent or empty if it does not say. A
-	// leader in another rack may then name a replica to read from instead, in `preferred_read_replica`,
-	// and followers serve the subscription up to the high watermark that they know (KIP-392). A follower
-	// that has not reached `offset` ends it with OFFSET_NOT_AVAILABLE: go back to the leader.
+	// The client's rack (Kafka's client.rack); absent or empty if unspecified. If it is set, a leader in another rack may
+	// redirect the client with `preferred_read_replica`, and followers serve the subscription up to their own high
+	// watermark (KIP-392). A follower that has not reached `offset` ends the subscription with OFFSET_NOT_AVAILABLE; the
+	// client should then return to the leader.
 	Rack *string `protobuf:"bytes,11,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
-	// The topic's id, where the client knows which topic it wants to read; absent or empty: the one that has the
-	// name there. A node whose topic of that name is another one, made before or after it, ends the
-	// subscription with INCONSISTENT_TOPIC_ID: one of the two is behind.
+	// The expected topic id; absent or empty accepts any topic with this name. If the node has an older or newer topic
+	// under the name, the subscription ends with INCONSISTENT_TOPIC_ID: either the client or the node has stale metadata.
 	TopicId       *string `protobuf:"bytes,12,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1134,7 +1136,7 @@ func (x *FetchSubscribe) GetTopicId() string {
 // Ends a subscription.
 type FetchUnsubscribe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The one given at subscribe.
+	// The id given in FetchSubscribe.
 	SubscriptionId uint32 `protobuf:"varint,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1180,8 +1182,8 @@ func (x *FetchUnsubscribe) GetSubscriptionId() uint32 {
 // Grants credit.
 type FetchCredit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Added to the stream's credit. The server sends while credit is above 0 and may overdraw it by
-	// one message. A stream starts with none.
+	// Added to the stream's credit, which starts at 0. The server sends while the credit is positive and may overdraw it
+	// by one message.
 	Bytes uint32 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// The client reads `more` of FetchResponse, so the server may send the data of many subscriptions in one message.
 	// It applies from this message to the end of the stream. Recommended with many partitions.
@@ -1234,34 +1236,35 @@ func (x *FetchCredit) GetAcceptsMore() bool {
 	return false
 }
 
-// What a server says on a Fetch stream.
+// A server message on a Fetch stream.
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whose data this is.
+	// The subscription that this message belongs to.
 	SubscriptionId uint32 `protobuf:"varint,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
-	// Whole record batches, format v2, one after another, all below the high watermark. Empty in a
-	// message that only reports state.
+	// Complete, concatenated record batches in format v2, all below the high watermark. Empty in a message that only
+	// reports state.
 	Batches []byte `protobuf:"bytes,2,opt,name=batches,proto3" json:"batches,omitempty"`
-	// First offset not yet committed, exclusive end of what may be read.
+	// The first uncommitted offset. Only records below it can be read.
 	HighWatermark int64 `protobuf:"varint,3,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
-	// First offset that the partition still has.
+	// The first offset that the partition still retains.
 	LogStartOffset int64 `protobuf:"varint,4,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
-	// First offset of an undecided transaction, or the high watermark.
+	// The first offset of an undecided transaction, or the high watermark if there is none.
 	LastStableOffset int64 `protobuf:"varint,5,opt,name=last_stable_offset,json=lastStableOffset,proto3" json:"last_stable_offset,omitempty"`
 	// The leader's epoch.
 	LeaderEpoch int32 `protobuf:"varint,6,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// Offset that follows the last batch of this message: where to subscribe again after a loss.
+	// The offset after the last batch in this message. Resubscribe from here if the stream is lost.
 	NextOffset int64 `protobuf:"varint,7,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The subscription is over; subscribe again if there is more to read. See `error`.
+	// The subscription has ended; see `error`. Subscribe again to continue reading.
 	Ended bool `protobuf:"varint,8,opt,name=ended,proto3" json:"ended,omitempty"`
-	// Why it ended; absent when the client asked for it.
+	// Why the subscription ended; absent if the client unsubscribed.
 	Error *Error `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
-	// Set when it ended because the log is not the one that the client has read: see
-	// last_fetched_epoch. Where to subscribe again to read what has come in place of what is gone.
+	// Set if the subscription ended because the log diverges from what the client has read; see last_fetched_epoch. Gives
+	// the offset from which to resubscribe to read the records that replaced the lost ones.
 	Diverging *DivergingLog `protobuf:"bytes,10,opt,name=diverging,proto3" json:"diverging,omitempty"`
-	// Set when it ended because another replica, on this broker, is nearer to the client: subscribe there.
+	// Set if the subscription ended because another replica is closer to the client: the id of the broker to subscribe
+	// at.
 	PreferredReadReplica *int32 `protobuf:"varint,11,opt,name=preferred_read_replica,json=preferredReadReplica,proto3,oneof" json:"preferred_read_replica,omitempty"`
-	// The caller is over its quota: the next batches follow after this many milliseconds. Absent: it is not.
+	// Set if the caller has exceeded its quota: the next batches follow after this many milliseconds.
 	ThrottleTimeMs *int32 `protobuf:"varint,12,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	// Further responses, to be handled after this one as if each were a message of its own. Sent only to a client that
 	// has set `accepts_more` in a FetchCredit.
@@ -1448,12 +1451,12 @@ func (x *FetchResponseList) GetResponses() []*FetchResponse {
 	return nil
 }
 
-// Where a log parts from what a client has read of it.
+// The point at which a log diverges from what a client has read.
 type DivergingLog struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The largest leader epoch in the log that is not above the client's; -1 if there is none.
 	LeaderEpoch int32 `protobuf:"varint,1,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// From this offset on, at the latest, the client has read something else.
+	// The client's records differ from the log at this offset or earlier.
 	EndOffset     int64 `protobuf:"varint,2,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1503,10 +1506,10 @@ func (x *DivergingLog) GetEndOffset() int64 {
 	return 0
 }
 
-// Where to begin reading.
+// Where to start reading.
 type StartPosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these; none means the end (Kafka's auto.offset.reset=latest).
+	// If none is set, reading starts at the end (Kafka's auto.offset.reset=latest).
 	//
 	// Types that are valid to be assigned to Position:
 	//
@@ -1597,17 +1600,17 @@ type isStartPosition_Position interface {
 }
 
 type StartPosition_Earliest struct {
-	// The first record there is.
+	// The oldest retained record.
 	Earliest bool `protobuf:"varint,1,opt,name=earliest,proto3,oneof"`
 }
 
 type StartPosition_Latest struct {
-	// Only what is produced from now on.
+	// Only records produced from now on.
 	Latest bool `protobuf:"varint,2,opt,name=latest,proto3,oneof"`
 }
 
 type StartPosition_Offset struct {
-	// This offset, in every partition read.
+	// This offset, in every partition that is read.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3,oneof"`
 }
 
@@ -1624,25 +1627,26 @@ func (*StartPosition_Offset) isStartPosition_Position() {}
 
 func (*StartPosition_TimestampMs) isStartPosition_Position() {}
 
-// Asks for a topic's records.
+// Requests a topic's records.
 type ConsumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partitions to read. Empty means all; without stop_at_end a gateway then also reads partitions that are added later.
+	// Partitions to read; empty means all. In that case, unless stop_at_end is set, a gateway also reads partitions that
+	// are added later.
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
-	// Where to begin; default the end.
+	// Where to start reading. Default: the end.
 	Start *StartPosition `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`
-	// End the stream after this many records; 0 means never.
+	// End the stream after this many records; 0 means no limit.
 	MaxRecords int64 `protobuf:"varint,4,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
-	// End the stream when every partition has been read up to the high watermark that it had when the call
-	// came in. It ends with OK only then: partitions that cannot be read are waited for up to 30,000 ms, or
-	// four fifths of the call's deadline; then the call fails with what keeps the first of them from being read.
+	// End the stream once every partition has been read up to its high watermark at the time of the call. Only then does
+	// the call end with OK. The server waits for unavailable partitions for up to 30,000 ms, or four fifths of the call's
+	// deadline, and then fails the call with the error of the first such partition.
 	StopAtEnd bool `protobuf:"varint,5,opt,name=stop_at_end,json=stopAtEnd,proto3" json:"stop_at_end,omitempty"`
 	// Default READ_UNCOMMITTED.
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel" json:"isolation_level,omitempty"`
-	// The rack in which the client stands (Kafka's client.rack); absent or empty if it does not say. Brokers
-	// that follow then serve the call too, up to the high watermark that they know.
+	// The client's rack (Kafka's client.rack); absent or empty if unspecified. If it is set, followers also serve the
+	// call, up to their own high watermark.
 	Rack *string `protobuf:"bytes,7,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
 	// Resumes an earlier call from the positions that it reported. Absent: every partition begins at `start`.
 	Positions     *ConsumePositions `protobuf:"bytes,8,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
@@ -1736,20 +1740,20 @@ func (x *ConsumeRequest) GetPositions() *ConsumePositions {
 	return nil
 }
 
-// Some records.
+// The next records and state changes of a Consume call.
 type ConsumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ordered within each partition.
 	Records []*ConsumedRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
-	// Partitions that cannot be read now, and those that can be read again. A partition is named whenever this
-	// changes for it; one that was never named can be read. The records of the others go on meanwhile.
+	// Partitions that have become unavailable or available again. A partition is listed whenever its state changes; one
+	// that was never listed is available. Records from the other partitions continue to arrive.
 	Partitions []*ConsumedPartition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
+	// Set if the caller has exceeded its quota: the next records follow after this many milliseconds.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	// Where partitions stand before the records of this message. Each partition's starting position is reported before
-	// or with its first record. A later position is reported when it passes offsets without records, such as transaction
-	// markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position to
-	// `offset + 1` with each record, and pass the result in the next request. Absent: nothing to report.
+	// The positions of partitions before the records of this message. Each partition's starting position is reported
+	// before or with its first record. A later position is reported when it passes offsets without records, such as
+	// transaction markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position
+	// to `offset + 1` with each record, and pass the result in the next request. Absent if there is nothing to report.
 	Positions *ConsumePositions `protobuf:"bytes,4,opt,name=positions,proto3,oneof" json:"positions,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
@@ -1893,7 +1897,7 @@ func (x *ConsumePositions) GetDefaultStart() *StartPosition {
 // A reader's position in one partition.
 type ConsumePosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The next offset to read.
 	Offset        int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
@@ -1945,13 +1949,13 @@ func (x *ConsumePosition) GetOffset() int64 {
 	return 0
 }
 
-// Whether a partition of a Consume call can be read.
+// The availability of one partition in a Consume call.
 type ConsumedPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Why it cannot be read now: LEADER_NOT_AVAILABLE, for example. Its records follow once it can. Absent when it
-	// can be read again.
+	// Why the partition is unavailable, such as LEADER_NOT_AVAILABLE. Its records follow once it recovers. Absent if it
+	// is available again.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2001,10 +2005,10 @@ func (x *ConsumedPartition) GetError() *Error {
 	return nil
 }
 
-// Asks for offsets.
+// Requests offsets.
 type ListOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Partitions and what to look for.
+	// The partitions, and the offset to look up in each.
 	Entries []*ListOffsetsEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// READ_COMMITTED makes `latest` the last stable offset. Default READ_UNCOMMITTED.
 	IsolationLevel IsolationLevel `protobuf:"varint,2,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel" json:"isolation_level,omitempty"`
@@ -2056,14 +2060,14 @@ func (x *ListOffsetsRequest) GetIsolationLevel() IsolationLevel {
 	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
-// One question.
+// One offset lookup.
 type ListOffsetsEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// One of these; none is INVALID_REQUEST.
+	// The offset to look up. Required (INVALID_REQUEST otherwise).
 	//
 	// Types that are valid to be assigned to Spec:
 	//
@@ -2077,12 +2081,11 @@ type ListOffsetsEntry struct {
 	//	*ListOffsetsEntry_EarliestPendingUpload
 	//	*ListOffsetsEntry_EndOfEpoch
 	Spec isListOffsetsEntry_Spec `protobuf_oneof:"spec"`
-	// The highest leader epoch of the partition that the client knows; absent or -1 if none. A server
-	// that knows only lower ones is behind, and would answer of a log that is not the partition's any
-	// more: it refuses the entry with UNKNOWN_LEADER_EPOCH (KIP-320).
+	// The highest leader epoch that the client has seen for the partition; absent or -1 if none. A server that knows only
+	// lower epochs would answer from an outdated log, so it rejects the entry with UNKNOWN_LEADER_EPOCH (KIP-320).
 	CurrentLeaderEpoch *int32 `protobuf:"varint,8,opt,name=current_leader_epoch,json=currentLeaderEpoch,proto3,oneof" json:"current_leader_epoch,omitempty"`
-	// The topic's id, where the client knows which topic it means; absent or empty: the one that has the name
-	// there. Otherwise INCONSISTENT_TOPIC_ID, as for FetchSubscribe.
+	// The expected topic id; absent or empty accepts any topic with this name. A mismatch is INCONSISTENT_TOPIC_ID, as in
+	// FetchSubscribe.
 	TopicId *string `protobuf:"bytes,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// With `latest`: a consumer's next offset, for which the result reports `lag`. Ignored with other specs.
 	LagFrom       *int64 `protobuf:"varint,14,opt,name=lag_from,json=lagFrom,proto3,oneof" json:"lag_from,omitempty"`
@@ -2268,29 +2271,32 @@ type ListOffsetsEntry_MaxTimestamp struct {
 }
 
 type ListOffsetsEntry_AtOffset struct {
-	// The first record at or after this offset, with its timestamp: how long a reader's next record has
-	// waited. Below the log start it is the first record there is. A negative one is INVALID_REQUEST.
+	// The first record at or after this offset, with its timestamp, which shows how long a consumer's next record has
+	// been waiting. An offset below the log start finds the oldest retained record. A negative offset is
+	// INVALID_REQUEST.
 	AtOffset int64 `protobuf:"varint,7,opt,name=at_offset,json=atOffset,proto3,oneof"`
 }
 
 type ListOffsetsEntry_EarliestLocal struct {
-	// The first offset that the leader's own disk has; those before it are in the remote store alone (KIP-405).
+	// The first offset on the leader's local disk. Earlier offsets exist only in tiered storage (KIP-405).
 	EarliestLocal bool `protobuf:"varint,10,opt,name=earliest_local,json=earliestLocal,proto3,oneof"`
 }
 
 type ListOffsetsEntry_LatestTiered struct {
-	// The last offset that the remote store has (KIP-1005); -1 if it has none.
+	// The last offset in tiered storage (KIP-1005); -1 if there is none.
 	LatestTiered bool `protobuf:"varint,11,opt,name=latest_tiered,json=latestTiered,proto3,oneof"`
 }
 
 type ListOffsetsEntry_EarliestPendingUpload struct {
-	// The first offset that the remote store lacks and is to get (KIP-1023); -1 if remote.storage.enable is not set.
+	// The first offset that is still to be uploaded to tiered storage (KIP-1023); -1 if remote.storage.enable is not
+	// set.
 	EarliestPendingUpload bool `protobuf:"varint,12,opt,name=earliest_pending_upload,json=earliestPendingUpload,proto3,oneof"`
 }
 
 type ListOffsetsEntry_EndOfEpoch struct {
-	// Where a leader epoch ends: the answer has the largest epoch of the log that is not above this one, and the offset
-	// behind its last record (KIP-320). If there is none, it has this epoch and the log's start. Committed or not.
+	// The end of a leader epoch. The result has the largest epoch in the log that is not above this one, and the offset
+	// after that epoch's last record, whether committed or not (KIP-320). If there is no such epoch, it has the
+	// requested epoch and the log start offset.
 	EndOfEpoch int32 `protobuf:"varint,13,opt,name=end_of_epoch,json=endOfEpoch,proto3,oneof"`
 }
 
@@ -2312,10 +2318,10 @@ func (*ListOffsetsEntry_EarliestPendingUpload) isListOffsetsEntry_Spec() {}
 
 func (*ListOffsetsEntry_EndOfEpoch) isListOffsetsEntry_Spec() {}
 
-// Answers.
+// The result of each lookup.
 type ListOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results       []*ListOffsetsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2358,16 +2364,16 @@ func (x *ListOffsetsResponse) GetResults() []*ListOffsetsResult {
 	return nil
 }
 
-// One answer.
+// The result of one lookup.
 type ListOffsetsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition.
+	// Partition number.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The offset found, or -1 where no record matches.
+	// The offset found, or -1 if no record matches.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Timestamp of the record found, in milliseconds; -1 for earliest, latest and no match.
+	// Timestamp of the record found, in milliseconds; -1 for earliest and latest, and if no record matches.
 	TimestampMs int64 `protobuf:"varint,4,opt,name=timestamp_ms,json=timestampMs,proto3" json:"timestamp_ms,omitempty"`
 	// Leader epoch of the record found; -1 if unknown.
 	LeaderEpoch int32 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
@@ -2460,7 +2466,7 @@ func (x *ListOffsetsResult) GetLag() int64 {
 	return 0
 }
 
-// Asks for a producer id.
+// Requests a producer id.
 type InitProducerIdRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2497,12 +2503,12 @@ func (*InitProducerIdRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
 }
 
-// A producer id that no other producer has.
+// A producer id that is unique in the cluster.
 type InitProducerIdResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For the batch header.
+	// The producer id to put in batch headers.
 	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// For the batch header.
+	// The producer epoch to put in batch headers.
 	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2552,10 +2558,10 @@ func (x *InitProducerIdResponse) GetProducerEpoch() int32 {
 	return 0
 }
 
-// Asks for the removal of old records.
+// Requests the deletion of old records.
 type DeleteRecordsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Partitions and where to cut.
+	// The partitions, and the new log start offset of each.
 	Entries       []*DeleteRecordsEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2598,14 +2604,15 @@ func (x *DeleteRecordsRequest) GetEntries() []*DeleteRecordsEntry {
 	return nil
 }
 
-// One cut.
+// The records to delete from one partition.
 type DeleteRecordsEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Everything below goes; -1 means the high watermark. Above it: OFFSET_OUT_OF_RANGE.
+	// Records below this offset are deleted; -1 means the high watermark. An offset above the high watermark is
+	// OFFSET_OUT_OF_RANGE.
 	BeforeOffset  int64 `protobuf:"varint,3,opt,name=before_offset,json=beforeOffset,proto3" json:"before_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2662,10 +2669,10 @@ func (x *DeleteRecordsEntry) GetBeforeOffset() int64 {
 	return 0
 }
 
-// Answers.
+// The result for each partition.
 type DeleteRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Results       []*DeleteRecordsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2708,18 +2715,19 @@ func (x *DeleteRecordsResponse) GetResults() []*DeleteRecordsResult {
 	return nil
 }
 
-// One answer.
+// The result for one partition.
 type DeleteRecordsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition.
+	// Partition number.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The log start offset now; -1 on failure.
+	// The new log start offset; -1 on failure.
 	LogStartOffset int64 `protobuf:"varint,3,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
 	// Absent on success.
 	Error *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	// Records of queues among the deleted ones whose time had not come: they are never delivered. Absent: none.
+	// The number of deleted records that were delayed queue messages not yet due. They will never be delivered. Absent if
+	// there were none.
 	WaitingRecords *int64 `protobuf:"varint,5,opt,name=waiting_records,json=waitingRecords,proto3,oneof" json:"waiting_records,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2790,18 +2798,19 @@ func (x *DeleteRecordsResult) GetWaitingRecords() int64 {
 	return 0
 }
 
-// Asks for records of one key.
+// Requests the records of one key.
 type ReadKeyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Topic name. Its key.index.enable is true, else INVALID_REQUEST.
+	// Topic name. The topic must have key.index.enable set to true (INVALID_REQUEST otherwise).
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0. Absent: where the key belongs by Kafka's default partitioner (murmur2).
+	// Partition number, starting at 0. If absent, the partition that Kafka's default partitioner (murmur2) chooses for
+	// the key.
 	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The key.
 	Key []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
-	// First offset wanted; 0: from the oldest record that there is.
+	// The first offset to read; 0 starts at the oldest retained record.
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Records in one answer at most; 0 means 1,000. There may be fewer: an answer stays near 1 MiB.
+	// Maximum records per response; 0 means 1,000. There may be fewer, because a response is limited to about 1 MiB.
 	MaxRecords int32 `protobuf:"varint,5,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
 	// Default READ_UNCOMMITTED.
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel" json:"isolation_level,omitempty"`
@@ -2884,14 +2893,14 @@ func (x *ReadKeyRequest) GetIsolationLevel() IsolationLevel {
 // Records of one key.
 type ReadKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In order.
+	// The records, in order.
 	Records []*ConsumedRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	// Partition of the key.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Where to go on.
+	// The `offset` to request for the next page.
 	NextOffset int64 `protobuf:"varint,3,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The history has been read up to here, `next_offset` included, when next_offset is not below it: the high watermark,
-	// or the last stable offset with READ_COMMITTED.
+	// The high watermark, or the last stable offset with READ_COMMITTED. The key's history is complete when `next_offset`
+	// has reached this offset.
 	EndOffset int64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`

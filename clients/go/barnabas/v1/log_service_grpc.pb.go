@@ -33,33 +33,32 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Writing to and reading from partitions. Served by gateways, which route each part to its
-// leader, and by brokers, which answer NOT_LEADER_OR_FOLLOWER for partitions they do not lead.
+// Writes to and reads from partitions. Gateways route each part of a request to the partition's leader. Brokers return
+// NOT_LEADER_OR_FOLLOWER for partitions that they do not lead.
 type LogServiceClient interface {
-	// Appends to one or more partitions and answers when `acks` is satisfied for each. Failures of
-	// single entries are in their results; the call itself fails only if none could be tried.
-	// Never retried by the transport: retry yourself, with producer id and sequence in the batch if
-	// duplicates matter.
+	// Appends to one or more partitions and responds when `acks` is satisfied for each. Each entry reports its own error;
+	// the call itself fails only if no entry could be attempted. The transport never retries it. Retry in the client,
+	// with a producer id and sequence number in the batch if duplicates matter.
 	Produce(ctx context.Context, in *ProduceRequest, opts ...grpc.CallOption) (*ProduceResponse, error)
-	// The pipelined twin of Produce: many requests on their way at once, each answered under its
-	// correlation id. Entries of one partition are appended in the order they were sent; answers may
-	// come in another order. With acks 0 there is no answer. The server stops reading the stream
-	// while too many bytes wait for the disk.
+	// The pipelined form of Produce: many requests can be in flight, and responses are matched by correlation id. Entries
+	// for one partition are appended in the order sent, but responses may arrive out of order. With acks 0 there is no
+	// response. The server stops reading the stream while too many bytes are waiting to be written to disk.
 	ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceStreamRequest, ProduceStreamResponse], error)
-	// Pushes record batches of many partitions as they become readable, within the byte credit that
-	// the client grants. docs/protocols/fetch.md has the sequence.
+	// Pushes record batches from many partitions as they become readable, within the byte credit that the client grants.
+	// See docs/protocols/fetch.md for the message sequence.
 	Fetch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FetchRequest, FetchResponse], error)
-	// Streams the records of one topic: the reader for clients without batch code. Backed by gRPC's
-	// own flow control: a client that does not read stops the server from sending. A partition that cannot be
-	// read now does not hold up the others: it is named in `partitions`, and its records follow.
+	// Streams the records of one topic, for clients that do not decode record batches. It relies on gRPC flow control:
+	// the server stops sending while the client does not read. An unavailable partition does not block the others: it is
+	// reported in `partitions`, and its records follow later.
 	Consume(ctx context.Context, in *ConsumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ConsumeResponse], error)
-	// Finds offsets by time, at the ends of partitions, or the first record at or after an offset.
+	// Looks up offsets: by timestamp, at the start or end of a partition, or of the first record at or after an offset.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
-	// Hands out a producer id for idempotent writes (KIP-98).
+	// Allocates a producer id for idempotent writes (KIP-98).
 	InitProducerId(ctx context.Context, in *InitProducerIdRequest, opts ...grpc.CallOption) (*InitProducerIdResponse, error)
-	// Raises log start offsets: records before them are gone for good.
+	// Advances log start offsets, which permanently deletes the records before them.
 	DeleteRecords(ctx context.Context, in *DeleteRecordsRequest, opts ...grpc.CallOption) (*DeleteRecordsResponse, error)
-	// The history of one key, page by page, without reading its partition. Needs key.index.enable on the topic.
+	// Returns the records of one key, a page at a time, without scanning the partition. Requires key.index.enable on the
+	// topic.
 	ReadKey(ctx context.Context, in *ReadKeyRequest, opts ...grpc.CallOption) (*ReadKeyResponse, error)
 }
 
@@ -170,33 +169,32 @@ func (c *logServiceClient) ReadKey(ctx context.Context, in *ReadKeyRequest, opts
 // All implementations must embed UnimplementedLogServiceServer
 // for forward compatibility.
 //
-// Writing to and reading from partitions. Served by gateways, which route each part to its
-// leader, and by brokers, which answer NOT_LEADER_OR_FOLLOWER for partitions they do not lead.
+// Writes to and reads from partitions. Gateways route each part of a request to the partition's leader. Brokers return
+// NOT_LEADER_OR_FOLLOWER for partitions that they do not lead.
 type LogServiceServer interface {
-	// Appends to one or more partitions and answers when `acks` is satisfied for each. Failures of
-	// single entries are in their results; the call itself fails only if none could be tried.
-	// Never retried by the transport: retry yourself, with producer id and sequence in the batch if
-	// duplicates matter.
+	// Appends to one or more partitions and responds when `acks` is satisfied for each. Each entry reports its own error;
+	// the call itself fails only if no entry could be attempted. The transport never retries it. Retry in the client,
+	// with a producer id and sequence number in the batch if duplicates matter.
 	Produce(context.Context, *ProduceRequest) (*ProduceResponse, error)
-	// The pipelined twin of Produce: many requests on their way at once, each answered under its
-	// correlation id. Entries of one partition are appended in the order they were sent; answers may
-	// come in another order. With acks 0 there is no answer. The server stops reading the stream
-	// while too many bytes wait for the disk.
+	// The pipelined form of Produce: many requests can be in flight, and responses are matched by correlation id. Entries
+	// for one partition are appended in the order sent, but responses may arrive out of order. With acks 0 there is no
+	// response. The server stops reading the stream while too many bytes are waiting to be written to disk.
 	ProduceStream(grpc.BidiStreamingServer[ProduceStreamRequest, ProduceStreamResponse]) error
-	// Pushes record batches of many partitions as they become readable, within the byte credit that
-	// the client grants. docs/protocols/fetch.md has the sequence.
+	// Pushes record batches from many partitions as they become readable, within the byte credit that the client grants.
+	// See docs/protocols/fetch.md for the message sequence.
 	Fetch(grpc.BidiStreamingServer[FetchRequest, FetchResponse]) error
-	// Streams the records of one topic: the reader for clients without batch code. Backed by gRPC's
-	// own flow control: a client that does not read stops the server from sending. A partition that cannot be
-	// read now does not hold up the others: it is named in `partitions`, and its records follow.
+	// Streams the records of one topic, for clients that do not decode record batches. It relies on gRPC flow control:
+	// the server stops sending while the client does not read. An unavailable partition does not block the others: it is
+	// reported in `partitions`, and its records follow later.
 	Consume(*ConsumeRequest, grpc.ServerStreamingServer[ConsumeResponse]) error
-	// Finds offsets by time, at the ends of partitions, or the first record at or after an offset.
+	// Looks up offsets: by timestamp, at the start or end of a partition, or of the first record at or after an offset.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
-	// Hands out a producer id for idempotent writes (KIP-98).
+	// Allocates a producer id for idempotent writes (KIP-98).
 	InitProducerId(context.Context, *InitProducerIdRequest) (*InitProducerIdResponse, error)
-	// Raises log start offsets: records before them are gone for good.
+	// Advances log start offsets, which permanently deletes the records before them.
 	DeleteRecords(context.Context, *DeleteRecordsRequest) (*DeleteRecordsResponse, error)
-	// The history of one key, page by page, without reading its partition. Needs key.index.enable on the topic.
+	// Returns the records of one key, a page at a time, without scanning the partition. Requires key.index.enable on the
+	// topic.
 	ReadKey(context.Context, *ReadKeyRequest) (*ReadKeyResponse, error)
 	mustEmbedUnimplementedLogServiceServer()
 }

@@ -24,21 +24,21 @@ const (
 // A broker.
 type Broker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its node.id.
+	// The broker's node.id.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Where clients reach it.
+	// The host advertised to clients.
 	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	// Where clients reach it.
+	// The port advertised to clients.
 	Port int32 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
-	// Its broker.rack; empty if it has none.
+	// The broker's broker.rack; empty if it has none.
 	Rack string `protobuf:"bytes,4,opt,name=rack,proto3" json:"rack,omitempty"`
-	// Registered but not serving: starting, silent or shutting down.
+	// The broker is registered but not serving: it is starting, unresponsive or shutting down.
 	Fenced bool `protobuf:"varint,5,opt,name=fenced,proto3" json:"fenced,omitempty"`
-	// Serving, but about to stop: gets no new leaderships.
+	// The broker is still serving but is about to stop, and is not elected leader of any more partitions.
 	InControlledShutdown bool `protobuf:"varint,6,opt,name=in_controlled_shutdown,json=inControlledShutdown,proto3" json:"in_controlled_shutdown,omitempty"`
-	// To be emptied: gets no new replicas.
+	// The broker is being decommissioned and is assigned no new replicas.
 	Decommissioning bool `protobuf:"varint,7,opt,name=decommissioning,proto3" json:"decommissioning,omitempty"`
-	// The machine on which it runs (its barnabas.machine); absent if it has not said.
+	// The machine that the broker runs on (its barnabas.machine); absent if not reported.
 	Machine       *string `protobuf:"bytes,8,opt,name=machine,proto3,oneof" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -133,15 +133,15 @@ func (x *Broker) GetMachine() string {
 // A topic.
 type Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its id, a UUID in base64url as Kafka prints it: a topic created again has another.
+	// Topic id: a UUID in base64url, as Kafka prints it. A re-created topic gets a new id.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// Barnabas' own (`__consumer_offsets` and such).
+	// True for internal topics, such as `__consumer_offsets`.
 	Internal bool `protobuf:"varint,3,opt,name=internal,proto3" json:"internal,omitempty"`
-	// By partition number.
+	// Sorted by partition number.
 	Partitions []*Partition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Set instead of everything but the name when the topic cannot be described.
+	// Set if the topic cannot be described. The only other field set is then the name.
 	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -215,26 +215,27 @@ func (x *Topic) GetError() *Error {
 // A partition.
 type Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Broker id of the leader, or -1 if there is none now.
+	// Broker id of the leader, or -1 if the partition has no leader.
 	Leader int32 `protobuf:"varint,2,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Grows with each change of leader; -1 if there never was one.
+	// Increases with each leader change; -1 if the partition has never had a leader.
 	LeaderEpoch int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// Broker ids, the preferred leader first.
+	// Broker ids of the replicas, with the preferred leader first.
 	Replicas []int32 `protobuf:"varint,4,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
-	// Those of them that are in sync.
+	// The in-sync replicas.
 	Isr []int32 `protobuf:"varint,5,rep,packed,name=isr,proto3" json:"isr,omitempty"`
-	// Not in sync, but known to hold everything committed: may lead when no replica in sync is left (KIP-966).
+	// Replicas that are out of sync but known to have all committed records. They can be elected if no in-sync replica is
+	// left (KIP-966).
 	EligibleLeaderReplicas []int32 `protobuf:"varint,6,rep,packed,name=eligible_leader_replicas,json=eligibleLeaderReplicas,proto3" json:"eligible_leader_replicas,omitempty"`
-	// Those of them that a reassignment under way adds.
+	// Replicas that an ongoing reassignment is adding.
 	AddingReplicas []int32 `protobuf:"varint,7,rep,packed,name=adding_replicas,json=addingReplicas,proto3" json:"adding_replicas,omitempty"`
-	// Those of them that a reassignment under way removes.
+	// Replicas that an ongoing reassignment is removing.
 	RemovingReplicas []int32 `protobuf:"varint,8,rep,packed,name=removing_replicas,json=removingReplicas,proto3" json:"removing_replicas,omitempty"`
-	// Grows with each change of the partition.
+	// Increases with each change to the partition's state.
 	PartitionEpoch int32 `protobuf:"varint,9,opt,name=partition_epoch,json=partitionEpoch,proto3" json:"partition_epoch,omitempty"`
-	// Replicas in sync that have lost records which no other is known to have. The leader refuses everything until
-	// ElectLeaders with UNCLEAN accepts the loss.
+	// In-sync replicas that have lost records which no other replica is known to have. The leader rejects all requests
+	// until ElectLeaders with UNCLEAN accepts the loss.
 	LostReplicas  []*LostReplica `protobuf:"bytes,10,rep,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -345,9 +346,9 @@ type LostReplica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Broker id.
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// The first offset that is lost, or -1 if it is not known.
+	// The first lost offset, or -1 if unknown.
 	FromOffset int64 `protobuf:"varint,2,opt,name=from_offset,json=fromOffset,proto3" json:"from_offset,omitempty"`
-	// The next offset that is there, or -1 if it is not known.
+	// The first offset present after the loss, or -1 if unknown.
 	ToOffset      int64 `protobuf:"varint,3,opt,name=to_offset,json=toOffset,proto3" json:"to_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -404,14 +405,14 @@ func (x *LostReplica) GetToOffset() int64 {
 	return 0
 }
 
-// Asks for metadata.
+// Requests metadata.
 type GetMetadataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Topics to describe; empty means all. An unknown one comes back with UNKNOWN_TOPIC_OR_PARTITION.
+	// Topics to describe; empty means all. An unknown topic is returned with UNKNOWN_TOPIC_OR_PARTITION.
 	Topics []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Create unknown topics where auto.create.topics.enable is true.
+	// Create unknown topics, provided that auto.create.topics.enable is true.
 	AllowAutoTopicCreation bool `protobuf:"varint,2,opt,name=allow_auto_topic_creation,json=allowAutoTopicCreation,proto3" json:"allow_auto_topic_creation,omitempty"`
-	// Leave topics out altogether.
+	// Omit topics from the response.
 	BrokersOnly   bool `protobuf:"varint,3,opt,name=brokers_only,json=brokersOnly,proto3" json:"brokers_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -468,21 +469,21 @@ func (x *GetMetadataRequest) GetBrokersOnly() bool {
 	return false
 }
 
-// Metadata.
+// The brokers and the requested topics.
 type GetMetadataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster's id, a UUID in base64url.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Node id of the active controller as last heard, or -1.
+	// Node id of the last known active controller, or -1.
 	ControllerId int32 `protobuf:"varint,2,opt,name=controller_id,json=controllerId,proto3" json:"controller_id,omitempty"`
 	// All registered brokers.
 	Brokers []*Broker `protobuf:"bytes,3,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	// The topics asked for.
+	// The requested topics.
 	Topics []*Topic `protobuf:"bytes,4,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Offset in the metadata log up to which this is true: a greater one is newer, from any node.
+	// The metadata log offset that this response reflects. Offsets are comparable across nodes: a higher one is newer.
 	MetadataOffset int64 `protobuf:"varint,5,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	// The node's clock when it answered, in milliseconds since 1970: for clients whose own clocks may be wrong. Absent: an
-	// earlier release has answered.
+	// The node's clock at the time of the response, in milliseconds since the Unix epoch, for clients whose own clock may
+	// be wrong. Absent from older servers.
 	TimeMs        *int64 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3,oneof" json:"time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -560,7 +561,7 @@ func (x *GetMetadataResponse) GetTimeMs() int64 {
 	return 0
 }
 
-// Asks for a watch.
+// Starts watching metadata.
 type WatchMetadataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topics to watch; empty means all.
@@ -606,21 +607,21 @@ func (x *WatchMetadataRequest) GetTopics() []string {
 	return nil
 }
 
-// A state or a change.
+// The full metadata, or an incremental change.
 type WatchMetadataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// True for the first message, and again if the node had to load a snapshot: what is not in it is
-	// gone. False: topics and brokers in it have changed, the others have not.
+	// True for the first message, and whenever the node had to load a snapshot: the message replaces all earlier state.
+	// If false, it contains only the topics and brokers that changed.
 	Full bool `protobuf:"varint,1,opt,name=full,proto3" json:"full,omitempty"`
 	// The cluster's id.
 	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Node id of the active controller as last heard, or -1.
+	// Node id of the last known active controller, or -1.
 	ControllerId int32 `protobuf:"varint,3,opt,name=controller_id,json=controllerId,proto3" json:"controller_id,omitempty"`
-	// Brokers, all or those changed.
+	// All brokers, or those that changed.
 	Brokers []*Broker `protobuf:"bytes,4,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	// Ids of brokers that are gone.
+	// Ids of brokers that were removed.
 	RemovedBrokers []int32 `protobuf:"varint,5,rep,packed,name=removed_brokers,json=removedBrokers,proto3" json:"removed_brokers,omitempty"`
-	// Topics, all or those changed, each whole.
+	// All topics, or those that changed. Each is described in full.
 	Topics []*Topic `protobuf:"bytes,6,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Names of topics that were deleted. With `full`: the requested topics that do not exist.
 	RemovedTopics []string `protobuf:"bytes,7,rep,name=removed_topics,json=removedTopics,proto3" json:"removed_topics,omitempty"`
@@ -727,7 +728,7 @@ func (x *WatchMetadataResponse) GetHeartbeat() bool {
 	return false
 }
 
-// Asks about the cluster.
+// Requests a description of the cluster.
 type DescribeClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -769,13 +770,13 @@ type DescribeClusterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster's id.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Node id of the active controller as last heard, or -1.
+	// Node id of the last known active controller, or -1.
 	ControllerId int32 `protobuf:"varint,2,opt,name=controller_id,json=controllerId,proto3" json:"controller_id,omitempty"`
 	// All registered brokers.
 	Brokers []*Broker `protobuf:"bytes,3,rep,name=brokers,proto3" json:"brokers,omitempty"`
 	// The Raft voters.
 	Controllers []*ControllerNode `protobuf:"bytes,4,rep,name=controllers,proto3" json:"controllers,omitempty"`
-	// Offset in the metadata log up to which this is true.
+	// The metadata log offset that this response reflects.
 	MetadataOffset int64 `protobuf:"varint,5,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -849,11 +850,11 @@ func (x *DescribeClusterResponse) GetMetadataOffset() int64 {
 // A controller.
 type ControllerNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its node.id.
+	// The controller's node.id.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Where other services reach it.
+	// The host advertised to other services.
 	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	// Where other services reach it.
+	// The port advertised to other services.
 	Port          int32 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

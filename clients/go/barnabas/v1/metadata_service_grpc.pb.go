@@ -28,13 +28,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// What the cluster looks like. Served by gateways and brokers from the metadata log they follow.
+// Describes the cluster. Gateways and brokers serve it from their copy of the metadata log.
 type MetadataServiceClient interface {
-	// Brokers, topics, partitions and their leaders, as this node knows them now.
+	// Returns the brokers, topics, partitions and leaders currently known to this node.
 	GetMetadata(ctx context.Context, in *GetMetadataRequest, opts ...grpc.CallOption) (*GetMetadataResponse, error)
-	// The same as a stream: first the state, then each change as it is committed.
+	// Streams the same metadata: first the full state, then each change as it is committed.
 	WatchMetadata(ctx context.Context, in *WatchMetadataRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchMetadataResponse], error)
-	// The cluster, its controllers and brokers.
+	// Returns the cluster id, the controllers and the brokers.
 	DescribeCluster(ctx context.Context, in *DescribeClusterRequest, opts ...grpc.CallOption) (*DescribeClusterResponse, error)
 }
 
@@ -89,13 +89,13 @@ func (c *metadataServiceClient) DescribeCluster(ctx context.Context, in *Describ
 // All implementations must embed UnimplementedMetadataServiceServer
 // for forward compatibility.
 //
-// What the cluster looks like. Served by gateways and brokers from the metadata log they follow.
+// Describes the cluster. Gateways and brokers serve it from their copy of the metadata log.
 type MetadataServiceServer interface {
-	// Brokers, topics, partitions and their leaders, as this node knows them now.
+	// Returns the brokers, topics, partitions and leaders currently known to this node.
 	GetMetadata(context.Context, *GetMetadataRequest) (*GetMetadataResponse, error)
-	// The same as a stream: first the state, then each change as it is committed.
+	// Streams the same metadata: first the full state, then each change as it is committed.
 	WatchMetadata(*WatchMetadataRequest, grpc.ServerStreamingServer[WatchMetadataResponse]) error
-	// The cluster, its controllers and brokers.
+	// Returns the cluster id, the controllers and the brokers.
 	DescribeCluster(context.Context, *DescribeClusterRequest) (*DescribeClusterResponse, error)
 	mustEmbedUnimplementedMetadataServiceServer()
 }

@@ -21,15 +21,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Which records a reader may see.
+// Controls which records a consumer can read.
 type IsolationLevel int32
 
 const (
 	// The same as READ_UNCOMMITTED, Kafka's default.
 	IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED IsolationLevel = 0
-	// Everything below the high watermark.
+	// All records below the high watermark.
 	IsolationLevel_ISOLATION_LEVEL_READ_UNCOMMITTED IsolationLevel = 1
-	// Nothing at or above the last stable offset.
+	// Only records below the last stable offset.
 	IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED IsolationLevel = 2
 )
 
@@ -74,7 +74,7 @@ func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_record_proto_rawDescGZIP(), []int{0}
 }
 
-// A named value beside a record's own. Names may repeat; order is kept.
+// A record header. Names may repeat, and their order is preserved.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name, UTF-8.
@@ -129,16 +129,16 @@ func (x *Header) GetValue() []byte {
 	return nil
 }
 
-// A record as a thin client writes it. Clients that batch send record batches instead.
+// A record as written by a thin client. Clients that do their own batching send record batches instead.
 type Record struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absent means null: the partition is then chosen without regard to the record.
+	// Absent means null, in which case the choice of partition does not depend on the record.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	// Absent means null: a tombstone in a compacted topic.
+	// Absent means null, which is a tombstone in a compacted topic.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3,oneof" json:"value,omitempty"`
-	// In order.
+	// The headers, in order.
 	Headers []*Header `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
-	// Milliseconds since the Unix epoch. Default: when the server took the record in.
+	// Milliseconds since the Unix epoch. Default: the time at which the server received the record.
 	TimestampMs   *int64 `protobuf:"varint,4,opt,name=timestamp_ms,json=timestampMs,proto3,oneof" json:"timestamp_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -202,23 +202,23 @@ func (x *Record) GetTimestampMs() int64 {
 	return 0
 }
 
-// A record as it stands in the log.
+// A record as stored in the log.
 type ConsumedRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Place in the partition; grows by one a record, with gaps where records were removed.
+	// Position in the partition. Offsets increase by one per record, with gaps where records were removed.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Milliseconds since the Unix epoch: the producer's, or the broker's where the topic has
+	// Milliseconds since the Unix epoch. Set by the producer, or by the broker if the topic has
 	// message.timestamp.type=LogAppendTime.
 	TimestampMs int64 `protobuf:"varint,4,opt,name=timestamp_ms,json=timestampMs,proto3" json:"timestamp_ms,omitempty"`
 	// Absent means null.
 	Key []byte `protobuf:"bytes,5,opt,name=key,proto3,oneof" json:"key,omitempty"`
 	// Absent means null.
 	Value []byte `protobuf:"bytes,6,opt,name=value,proto3,oneof" json:"value,omitempty"`
-	// In order.
+	// The headers, in order.
 	Headers       []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -21,15 +21,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// In which language a schema is written.
+// The schema's format.
 type SchemaType int32
 
 const (
-	// Avro, as if SCHEMA_TYPE_AVRO were given.
+	// The same as SCHEMA_TYPE_AVRO.
 	SchemaType_SCHEMA_TYPE_UNSPECIFIED SchemaType = 0
 	// Apache Avro, as JSON.
 	SchemaType_SCHEMA_TYPE_AVRO SchemaType = 1
-	// JSON Schema, of drafts 4 to 2020-12.
+	// JSON Schema, drafts 4 to 2020-12.
 	SchemaType_SCHEMA_TYPE_JSON SchemaType = 2
 	// Protocol Buffers: a .proto file, or its FileDescriptorProto in base64.
 	SchemaType_SCHEMA_TYPE_PROTOBUF SchemaType = 3
@@ -78,14 +78,15 @@ func (SchemaType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_schema_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Another schema that this one uses.
+// A reference to another schema.
 type SchemaReference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How the schema calls it: an Avro type's full name, a JSON schema's URI, the path of a Protobuf import.
+	// The name used in the referencing schema: an Avro type's full name, a JSON schema's URI, or the path of a Protobuf
+	// import.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The subject that it is registered under.
+	// The subject of the referenced schema.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	// Its version there.
+	// The version of the referenced schema.
 	Version       int32 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -145,15 +146,17 @@ func (x *SchemaReference) GetVersion() int32 {
 // A schema.
 type Schema struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its language.
+	// The schema's format.
 	Type SchemaType `protobuf:"varint,1,opt,name=type,proto3,enum=barnabas.v1.SchemaType" json:"type,omitempty"`
-	// Its text.
+	// The schema's text.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
-	// What it uses of other subjects.
+	// References to schemas of other subjects.
 	References []*SchemaReference `protobuf:"bytes,3,rep,name=references,proto3" json:"references,omitempty"`
-	// Properties and tags of Confluent's data contracts, as JSON. Absent in a registration: those of the latest version.
+	// Properties and tags of Confluent data contracts, as JSON. If absent in a registration, those of the latest version
+	// are used.
 	Metadata *string `protobuf:"bytes,4,opt,name=metadata,proto3,oneof" json:"metadata,omitempty"`
-	// Rules of Confluent's data contracts, as JSON, which clients run. Absent in a registration: those of the latest version.
+	// Rules of Confluent data contracts, as JSON; clients execute them. If absent in a registration, those of the latest
+	// version are used.
 	RuleSet       *string `protobuf:"bytes,5,opt,name=rule_set,json=ruleSet,proto3,oneof" json:"rule_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -224,16 +227,16 @@ func (x *Schema) GetRuleSet() string {
 	return ""
 }
 
-// A schema under a subject.
+// A version of a subject.
 type SchemaVersion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The subject.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
-	// From 1.
+	// Version number, starting at 1.
 	Version int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The id that records carry.
+	// The schema id that records carry.
 	Id int32 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`
-	// Deleted, but not for good.
+	// The version is soft-deleted.
 	Deleted       bool `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -297,17 +300,17 @@ func (x *SchemaVersion) GetDeleted() bool {
 	return false
 }
 
-// Asks for an id.
+// Registers a schema.
 type RegisterSchemaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// `TOPIC-value` or `TOPIC-key`; any other name is allowed.
+	// Usually `TOPIC-value` or `TOPIC-key`, but any name is allowed.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
-	// What to register.
+	// The schema to register.
 	Schema *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
-	// The id that it had in another registry. Only while the subject's mode is IMPORT.
+	// The schema's id in another registry. Allowed only while the subject's mode is IMPORT.
 	Id *int32 `protobuf:"varint,3,opt,name=id,proto3,oneof" json:"id,omitempty"`
-	// With `id`: the version that it had there. Otherwise the next version, or the registration fails with INVALID_SCHEMA;
-	// or -1, to register the schema unless it is the latest version.
+	// With `id`: the schema's version in the other registry. Without `id`, it must be the next version (INVALID_SCHEMA
+	// otherwise), or -1 to register the schema unless it is already the latest version.
 	Version       *int32 `protobuf:"varint,4,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -371,12 +374,12 @@ func (x *RegisterSchemaRequest) GetVersion() int32 {
 	return 0
 }
 
-// What the schema is registered as.
+// The registered schema.
 type RegisterSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id and version.
+	// The schema's id and version.
 	Version *SchemaVersion `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	// As it is stored.
+	// The schema as stored.
 	Schema        *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -426,14 +429,14 @@ func (x *RegisterSchemaResponse) GetSchema() *Schema {
 	return nil
 }
 
-// Asks whether a subject has a schema.
+// Looks up a schema under a subject.
 type LookupSchemaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The subject.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The schema.
 	Schema *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
-	// Also among versions that are deleted, but not for good.
+	// Also search soft-deleted versions.
 	IncludeDeleted bool `protobuf:"varint,3,opt,name=include_deleted,json=includeDeleted,proto3" json:"include_deleted,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -493,9 +496,9 @@ func (x *LookupSchemaRequest) GetIncludeDeleted() bool {
 // The newest version with this schema.
 type LookupSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id and version.
+	// The schema's id and version.
 	Version *SchemaVersion `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	// As it is stored.
+	// The schema as stored.
 	Schema        *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -545,14 +548,14 @@ func (x *LookupSchemaResponse) GetSchema() *Schema {
 	return nil
 }
 
-// Asks for a schema by its id.
+// Requests a schema by id.
 type GetSchemaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As records carry it.
+	// The schema id that records carry.
 	Id int32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text.
+	// For a Protobuf schema, return its FileDescriptorProto in base64 instead of its text.
 	Serialized bool `protobuf:"varint,2,opt,name=serialized,proto3" json:"serialized,omitempty"`
-	// Of an Avro schema: a text that includes the types of its references. Default: false.
+	// For an Avro schema, inline the referenced types in the text. Default: false.
 	Resolved      *bool `protobuf:"varint,3,opt,name=resolved,proto3,oneof" json:"resolved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -609,12 +612,12 @@ func (x *GetSchemaRequest) GetResolved() bool {
 	return false
 }
 
-// A schema.
+// A schema and the versions that use it.
 type GetSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The schema.
 	Schema *Schema `protobuf:"bytes,1,opt,name=schema,proto3" json:"schema,omitempty"`
-	// Where it is registered, as far as the caller may describe the topics.
+	// The subject versions that use the schema, limited to topics that the caller may describe.
 	Versions []*SchemaVersion `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
 	// The highest id that the registry has assigned.
 	MaxId         *int32 `protobuf:"varint,3,opt,name=max_id,json=maxId,proto3,oneof" json:"max_id,omitempty"`
@@ -673,18 +676,18 @@ func (x *GetSchemaResponse) GetMaxId() int32 {
 	return 0
 }
 
-// Asks for a version of a subject.
+// Requests a version of a subject.
 type GetSchemaVersionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The subject.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
-	// From 1; absent: the latest.
+	// Version number, starting at 1; absent means the latest.
 	Version *int32 `protobuf:"varint,2,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	// Also a version that is deleted, but not for good.
+	// Also return a soft-deleted version.
 	IncludeDeleted bool `protobuf:"varint,3,opt,name=include_deleted,json=includeDeleted,proto3" json:"include_deleted,omitempty"`
-	// Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text.
+	// For a Protobuf schema, return its FileDescriptorProto in base64 instead of its text.
 	Serialized bool `protobuf:"varint,4,opt,name=serialized,proto3" json:"serialized,omitempty"`
-	// Of an Avro schema: a text that includes the types of its references. Default: false.
+	// For an Avro schema, inline the referenced types in the text. Default: false.
 	Resolved      *bool `protobuf:"varint,5,opt,name=resolved,proto3,oneof" json:"resolved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -758,11 +761,11 @@ func (x *GetSchemaVersionRequest) GetResolved() bool {
 // A version of a subject.
 type GetSchemaVersionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id and version.
+	// The schema's id and version.
 	Version *SchemaVersion `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The schema.
 	Schema *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
-	// The versions that refer to this one, as far as the caller may describe their topics.
+	// The versions that reference this one, limited to topics that the caller may describe.
 	ReferencedBy  []*SchemaVersion `protobuf:"bytes,3,rep,name=referenced_by,json=referencedBy,proto3" json:"referenced_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -819,12 +822,12 @@ func (x *GetSchemaVersionResponse) GetReferencedBy() []*SchemaVersion {
 	return nil
 }
 
-// Asks for subjects.
+// Requests a list of subjects.
 type ListSubjectsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How the subjects begin; empty: all.
+	// Filter by subject prefix; empty means all.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Also what is deleted, but not for good.
+	// Include soft-deleted versions.
 	IncludeDeleted bool `protobuf:"varint,2,opt,name=include_deleted,json=includeDeleted,proto3" json:"include_deleted,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -874,10 +877,10 @@ func (x *ListSubjectsRequest) GetIncludeDeleted() bool {
 	return false
 }
 
-// Subjects.
+// The matching subjects and their versions.
 type ListSubjectsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of subjects, then of versions.
+	// Sorted by subject, then by version.
 	Versions      []*SchemaVersion `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -920,14 +923,15 @@ func (x *ListSubjectsResponse) GetVersions() []*SchemaVersion {
 	return nil
 }
 
-// Asks whether a schema is compatible.
+// Requests a compatibility check.
 type CheckCompatibilityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The subject, by whose compatibility level is judged.
+	// The subject, whose compatibility level applies.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The schema.
 	Schema *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
-	// Compare with this version alone, from 1; -1: with the latest. Absent: with those that registering compares with.
+	// Compare only with this version, starting at 1, or with the latest if -1. If absent, compare with the same versions
+	// as a registration would.
 	Version       *int32 `protobuf:"varint,3,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -984,12 +988,12 @@ func (x *CheckCompatibilityRequest) GetVersion() int32 {
 	return 0
 }
 
-// Whether it is.
+// The result of a compatibility check.
 type CheckCompatibilityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the schema could be registered.
 	Compatible bool `protobuf:"varint,1,opt,name=compatible,proto3" json:"compatible,omitempty"`
-	// What stands in the way, each with the field and the reason.
+	// The incompatibilities, each with the field and the reason.
 	Problems      []string `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1044,9 +1048,9 @@ type DeleteSchemasRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The subject.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
-	// From 1, or -1 for the latest; absent: all.
+	// Version number, starting at 1, or -1 for the latest; absent means all versions.
 	Version *int32 `protobuf:"varint,2,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	// For good, what is deleted already: records that carry the id cannot be read any more.
+	// Permanently delete versions that are already soft-deleted. Records with their ids can no longer be read.
 	Permanent     bool `protobuf:"varint,3,opt,name=permanent,proto3" json:"permanent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1103,10 +1107,10 @@ func (x *DeleteSchemasRequest) GetPermanent() bool {
 	return false
 }
 
-// What was deleted.
+// The result of the deletion.
 type DeleteSchemasResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The versions.
+	// The deleted versions.
 	Versions      []int32 `protobuf:"varint,1,rep,packed,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1149,10 +1153,10 @@ func (x *DeleteSchemasResponse) GetVersions() []int32 {
 	return nil
 }
 
-// Asks for settings.
+// Requests the settings of a subject.
 type GetSchemaConfigRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: of all subjects without their own.
+	// The subject; empty means the global defaults.
 	Subject       string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1195,20 +1199,20 @@ func (x *GetSchemaConfigRequest) GetSubject() string {
 	return ""
 }
 
-// Settings in force.
+// The effective settings.
 type GetSchemaConfigResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// BACKWARD, FORWARD, FULL, each also with _TRANSITIVE, or NONE.
+	// The compatibility level: BACKWARD, FORWARD or FULL, each optionally with _TRANSITIVE, or NONE.
 	Compatibility string `protobuf:"bytes,1,opt,name=compatibility,proto3" json:"compatibility,omitempty"`
 	// READWRITE, READONLY, READONLY_OVERRIDE, FORWARD or IMPORT.
 	Mode string `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`
-	// Whether the subject has a compatibility level of its own; of all subjects: whether it was ever set.
+	// Whether the subject has its own compatibility level or, for the global defaults, whether one was ever set.
 	HasCompatibility bool `protobuf:"varint,3,opt,name=has_compatibility,json=hasCompatibility,proto3" json:"has_compatibility,omitempty"`
-	// The same of the mode.
+	// Like `has_compatibility`, for the mode.
 	HasMode bool `protobuf:"varint,4,opt,name=has_mode,json=hasMode,proto3" json:"has_mode,omitempty"`
-	// The other settings in force, as a JSON object with Confluent's names (docs/schemas.md). Absent: none.
+	// The other effective settings, as a JSON object with Confluent's names (docs/schemas.md). Absent if there are none.
 	Options *string `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
-	// Those of them that are set on the subject itself, in the same form.
+	// The subset of `options` that is set on the subject itself, in the same form.
 	OwnOptions    *string `protobuf:"bytes,6,opt,name=own_options,json=ownOptions,proto3,oneof" json:"own_options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1286,16 +1290,17 @@ func (x *GetSchemaConfigResponse) GetOwnOptions() string {
 	return ""
 }
 
-// Changes settings; absent ones stay.
+// Changes settings. Absent fields are unchanged.
 type AlterSchemaConfigRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: of all subjects without their own.
+	// The subject; empty means the global defaults.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
-	// The new level. Empty: as all subjects have it, or BACKWARD for all.
+	// The new compatibility level. An empty string reverts a subject to the global default, or the global default to
+	// BACKWARD.
 	Compatibility *string `protobuf:"bytes,2,opt,name=compatibility,proto3,oneof" json:"compatibility,omitempty"`
-	// The new mode. Empty: as all subjects have it, or READWRITE for all.
+	// The new mode. An empty string reverts a subject to the global default, or the global default to READWRITE.
 	Mode *string `protobuf:"bytes,3,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
-	// Lets a subject that has schemas change to IMPORT.
+	// Allow switching to IMPORT even if the subject has schemas.
 	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	// Other settings to change, as a JSON object with Confluent's names; null removes one. An unsupported one is
 	// INVALID_REQUEST.
@@ -1369,7 +1374,7 @@ func (x *AlterSchemaConfigRequest) GetOptions() string {
 	return ""
 }
 
-// The settings are changed.
+// The settings have been changed.
 type AlterSchemaConfigResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -34,30 +34,34 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// The schemas of records: an Avro, JSON or Protobuf schema gets an id, which records carry, and a version under a
-// subject, such as `orders-value` for the values of topic `orders`. Served by gateways and brokers, which share the topic
-// `_schemas`; gateways also serve it by the REST interface of Confluent's Schema Registry (docs/schemas.md).
+// The schema registry. An Avro, JSON or Protobuf schema gets an id, which records carry, and a version under a subject,
+// such as `orders-value` for the values of topic `orders`. Served by gateways and brokers, which share the topic
+// `_schemas`. Gateways also serve the REST API of Confluent Schema Registry (docs/schemas.md).
 //
-// A subject is ruled as the topic that it is named after, without `-key` or `-value`. Errors: RESOURCE_NOT_FOUND,
-// INVALID_SCHEMA, INCOMPATIBLE_SCHEMA, INVALID_REQUEST, POLICY_VIOLATION; `registry_code` of each says more.
+// Access to a subject is authorized against the topic of the same name, without `-key` or `-value`. Errors:
+// RESOURCE_NOT_FOUND, INVALID_SCHEMA, INCOMPATIBLE_SCHEMA, INVALID_REQUEST and POLICY_VIOLATION, with more detail in
+// `registry_code`.
 type SchemaServiceClient interface {
-	// Gives the schema a version under a subject, unless it has one. Needs Write on the topic.
+	// Registers a schema as a new version of a subject, unless it is already registered there. Requires Write on the
+	// topic.
 	RegisterSchema(ctx context.Context, in *RegisterSchemaRequest, opts ...grpc.CallOption) (*RegisterSchemaResponse, error)
-	// Finds the id and version that a schema has under a subject. Needs Describe on the topic.
+	// Looks up the id and version of a schema under a subject. Requires Describe on the topic.
 	LookupSchema(ctx context.Context, in *LookupSchemaRequest, opts ...grpc.CallOption) (*LookupSchemaResponse, error)
-	// Gets a schema by the id that records carry. Needs Describe on the topic of one of its subjects.
+	// Returns a schema by the id that records carry. Requires Describe on the topic of one of its subjects.
 	GetSchema(ctx context.Context, in *GetSchemaRequest, opts ...grpc.CallOption) (*GetSchemaResponse, error)
-	// Gets a version of a subject. Needs Describe on the topic.
+	// Returns a version of a subject. Requires Describe on the topic.
 	GetSchemaVersion(ctx context.Context, in *GetSchemaVersionRequest, opts ...grpc.CallOption) (*GetSchemaVersionResponse, error)
-	// Lists subjects with their versions; those whose topics the caller may not describe are left out.
+	// Lists subjects and their versions, omitting those whose topics the caller may not describe.
 	ListSubjects(ctx context.Context, in *ListSubjectsRequest, opts ...grpc.CallOption) (*ListSubjectsResponse, error)
-	// Says whether a schema could follow those of a subject. Registers nothing. Needs Describe on the topic.
+	// Checks whether a schema is compatible with a subject, without registering it. Requires Describe on the topic.
 	CheckCompatibility(ctx context.Context, in *CheckCompatibilityRequest, opts ...grpc.CallOption) (*CheckCompatibilityResponse, error)
-	// Deletes a version or a whole subject. Records can still be read until it is deleted for good. Needs Delete on the topic.
+	// Deletes a version or a whole subject. Records remain readable until the schema is permanently deleted. Requires
+	// Delete on the topic.
 	DeleteSchemas(ctx context.Context, in *DeleteSchemasRequest, opts ...grpc.CallOption) (*DeleteSchemasResponse, error)
-	// Tells the settings of a subject, or those of all without their own. Needs Describe on the topic.
+	// Returns the settings of a subject, or the global defaults. Requires Describe on the topic.
 	GetSchemaConfig(ctx context.Context, in *GetSchemaConfigRequest, opts ...grpc.CallOption) (*GetSchemaConfigResponse, error)
-	// Changes them. Needs AlterConfigs on the topic, or on the cluster for those of all.
+	// Changes the settings of a subject, or the global defaults. Requires AlterConfigs on the topic, or on the cluster
+	// for the defaults.
 	AlterSchemaConfig(ctx context.Context, in *AlterSchemaConfigRequest, opts ...grpc.CallOption) (*AlterSchemaConfigResponse, error)
 }
 
@@ -163,30 +167,34 @@ func (c *schemaServiceClient) AlterSchemaConfig(ctx context.Context, in *AlterSc
 // All implementations must embed UnimplementedSchemaServiceServer
 // for forward compatibility.
 //
-// The schemas of records: an Avro, JSON or Protobuf schema gets an id, which records carry, and a version under a
-// subject, such as `orders-value` for the values of topic `orders`. Served by gateways and brokers, which share the topic
-// `_schemas`; gateways also serve it by the REST interface of Confluent's Schema Registry (docs/schemas.md).
+// The schema registry. An Avro, JSON or Protobuf schema gets an id, which records carry, and a version under a subject,
+// such as `orders-value` for the values of topic `orders`. Served by gateways and brokers, which share the topic
+// `_schemas`. Gateways also serve the REST API of Confluent Schema Registry (docs/schemas.md).
 //
-// A subject is ruled as the topic that it is named after, without `-key` or `-value`. Errors: RESOURCE_NOT_FOUND,
-// INVALID_SCHEMA, INCOMPATIBLE_SCHEMA, INVALID_REQUEST, POLICY_VIOLATION; `registry_code` of each says more.
+// Access to a subject is authorized against the topic of the same name, without `-key` or `-value`. Errors:
+// RESOURCE_NOT_FOUND, INVALID_SCHEMA, INCOMPATIBLE_SCHEMA, INVALID_REQUEST and POLICY_VIOLATION, with more detail in
+// `registry_code`.
 type SchemaServiceServer interface {
-	// Gives the schema a version under a subject, unless it has one. Needs Write on the topic.
+	// Registers a schema as a new version of a subject, unless it is already registered there. Requires Write on the
+	// topic.
 	RegisterSchema(context.Context, *RegisterSchemaRequest) (*RegisterSchemaResponse, error)
-	// Finds the id and version that a schema has under a subject. Needs Describe on the topic.
+	// Looks up the id and version of a schema under a subject. Requires Describe on the topic.
 	LookupSchema(context.Context, *LookupSchemaRequest) (*LookupSchemaResponse, error)
-	// Gets a schema by the id that records carry. Needs Describe on the topic of one of its subjects.
+	// Returns a schema by the id that records carry. Requires Describe on the topic of one of its subjects.
 	GetSchema(context.Context, *GetSchemaRequest) (*GetSchemaResponse, error)
-	// Gets a version of a subject. Needs Describe on the topic.
+	// Returns a version of a subject. Requires Describe on the topic.
 	GetSchemaVersion(context.Context, *GetSchemaVersionRequest) (*GetSchemaVersionResponse, error)
-	// Lists subjects with their versions; those whose topics the caller may not describe are left out.
+	// Lists subjects and their versions, omitting those whose topics the caller may not describe.
 	ListSubjects(context.Context, *ListSubjectsRequest) (*ListSubjectsResponse, error)
-	// Says whether a schema could follow those of a subject. Registers nothing. Needs Describe on the topic.
+	// Checks whether a schema is compatible with a subject, without registering it. Requires Describe on the topic.
 	CheckCompatibility(context.Context, *CheckCompatibilityRequest) (*CheckCompatibilityResponse, error)
-	// Deletes a version or a whole subject. Records can still be read until it is deleted for good. Needs Delete on the topic.
+	// Deletes a version or a whole subject. Records remain readable until the schema is permanently deleted. Requires
+	// Delete on the topic.
 	DeleteSchemas(context.Context, *DeleteSchemasRequest) (*DeleteSchemasResponse, error)
-	// Tells the settings of a subject, or those of all without their own. Needs Describe on the topic.
+	// Returns the settings of a subject, or the global defaults. Requires Describe on the topic.
 	GetSchemaConfig(context.Context, *GetSchemaConfigRequest) (*GetSchemaConfigResponse, error)
-	// Changes them. Needs AlterConfigs on the topic, or on the cluster for those of all.
+	// Changes the settings of a subject, or the global defaults. Requires AlterConfigs on the topic, or on the cluster
+	// for the defaults.
 	AlterSchemaConfig(context.Context, *AlterSchemaConfigRequest) (*AlterSchemaConfigResponse, error)
 	mustEmbedUnimplementedSchemaServiceServer()
 }

@@ -21,16 +21,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// In which order records are delivered.
+// The order in which records are delivered.
 type ShareOrder int32
 
 const (
-	// SHARE_ORDER_KEY.
+	// The same as SHARE_ORDER_KEY.
 	ShareOrder_SHARE_ORDER_UNSPECIFIED ShareOrder = 0
-	// Records with the same key in the order of the log, one after the other: a record waits until the one before it is
-	// accepted, rejected or given up. Records without a key wait for none.
+	// Records with the same key are delivered one at a time, in log order. Each waits until the previous one is accepted,
+	// rejected or reaches the delivery limit. Records without a key do not wait.
 	ShareOrder_SHARE_ORDER_KEY ShareOrder = 1
-	// No record waits for another.
+	// No ordering: records never wait for each other.
 	ShareOrder_SHARE_ORDER_NONE ShareOrder = 2
 )
 
@@ -75,17 +75,17 @@ func (ShareOrder) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Where a group begins in partitions that it has not consumed yet.
+// Where a group starts in partitions that it has not consumed before.
 type ShareOffsetReset int32
 
 const (
-	// SHARE_OFFSET_RESET_EARLIEST.
+	// The same as SHARE_OFFSET_RESET_EARLIEST.
 	ShareOffsetReset_SHARE_OFFSET_RESET_UNSPECIFIED ShareOffsetReset = 0
-	// With the oldest record.
+	// At the oldest retained record.
 	ShareOffsetReset_SHARE_OFFSET_RESET_EARLIEST ShareOffsetReset = 1
-	// With records that are written from now on.
+	// At records written from now on.
 	ShareOffsetReset_SHARE_OFFSET_RESET_LATEST ShareOffsetReset = 2
-	// With the oldest record that is no older than auto_offset_reset_duration_ms.
+	// At the oldest record that is no older than auto_offset_reset_duration_ms.
 	ShareOffsetReset_SHARE_OFFSET_RESET_BY_DURATION ShareOffsetReset = 3
 )
 
@@ -132,19 +132,19 @@ func (ShareOffsetReset) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{1}
 }
 
-// What becomes of a record.
+// The outcome of processing a record.
 type AcknowledgeType int32
 
 const (
-	// Refused with INVALID_REQUEST.
+	// Rejected with INVALID_REQUEST.
 	AcknowledgeType_ACKNOWLEDGE_TYPE_UNSPECIFIED AcknowledgeType = 0
-	// It is done with.
+	// The record was processed successfully.
 	AcknowledgeType_ACKNOWLEDGE_TYPE_ACCEPT AcknowledgeType = 1
-	// It could not be processed: it is delivered again after a pause, or given up at the delivery limit.
+	// Processing failed. The record is redelivered after a backoff, unless it has reached the delivery limit.
 	AcknowledgeType_ACKNOWLEDGE_TYPE_RELEASE AcknowledgeType = 2
-	// It can never be processed: it is not delivered again, and goes to the dead letter topic.
+	// The record can never be processed. It is not redelivered, and goes to the dead letter topic.
 	AcknowledgeType_ACKNOWLEDGE_TYPE_REJECT AcknowledgeType = 3
-	// The consumer still works on it: its lock begins again.
+	// The consumer is still processing the record. Its lock is renewed.
 	AcknowledgeType_ACKNOWLEDGE_TYPE_RENEW AcknowledgeType = 4
 )
 
@@ -193,10 +193,10 @@ func (AcknowledgeType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{2}
 }
 
-// What a consumer says.
+// A client message on a ShareConsume stream.
 type ShareConsumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The kind of request.
 	//
 	// Types that are valid to be assigned to Request:
 	//
@@ -207,8 +207,8 @@ type ShareConsumeRequest struct {
 	Request isShareConsumeRequest_Request `protobuf_oneof:"request"`
 	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
 	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-	// at least.
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+	// 30,000 ms.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -299,17 +299,17 @@ type isShareConsumeRequest_Request interface {
 }
 
 type ShareConsumeRequest_Start struct {
-	// The first message, and only that.
+	// Must be the first message, and is sent only once.
 	Start *ShareStart `protobuf:"bytes,1,opt,name=start,proto3,oneof"`
 }
 
 type ShareConsumeRequest_Acknowledge struct {
-	// Deals with records that were pushed.
+	// Acknowledges delivered records.
 	Acknowledge *ShareAcknowledge `protobuf:"bytes,2,opt,name=acknowledge,proto3,oneof"`
 }
 
 type ShareConsumeRequest_Demand struct {
-	// With `on_demand`: how many records are wanted now.
+	// With `on_demand`: requests a number of records.
 	Demand *ShareDemand `protobuf:"bytes,3,opt,name=demand,proto3,oneof"`
 }
 
@@ -326,21 +326,21 @@ func (*ShareConsumeRequest_Demand) isShareConsumeRequest_Request() {}
 
 func (*ShareConsumeRequest_Drain) isShareConsumeRequest_Request() {}
 
-// Begins to consume.
+// Starts consuming.
 type ShareStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The share group; it is made where there is none.
+	// The share group, which is created if it does not exist.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Topics to consume, the most important first: a later one is served while the earlier ones have nothing
-	// ready. They must exist.
+	// Topics to consume, in descending priority: a topic is served only while the earlier ones have no records ready. The
+	// topics must exist.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Records that this consumer may have unacknowledged at once. Default (0): 100. At most 10,000.
+	// Maximum unacknowledged records for this consumer, up to 10,000; 0 means 100.
 	MaxRecords int32 `protobuf:"varint,3,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
-	// Replaces the settings of the group, for all of its consumers. Absent: they stay. What the operator has set
-	// (AlterShareGroupConfig) counts before them.
+	// Replaces the group's settings for all of its consumers; if absent, they are unchanged. The operator's configuration
+	// (AlterShareGroupConfig) takes precedence.
 	Settings *ShareGroupSettings `protobuf:"bytes,4,opt,name=settings,proto3" json:"settings,omitempty"`
-	// Push no more records than ShareDemand asks for: for consumers that ask for some now and then, and would else hold
-	// records without working on them.
+	// Push only as many records as ShareDemand requests. For consumers that poll occasionally and would otherwise hold
+	// locks on records that they are not processing.
 	OnDemand *bool `protobuf:"varint,5,opt,name=on_demand,json=onDemand,proto3,oneof" json:"on_demand,omitempty"`
 	// The `member_id` from `started` of this consumer's previous stream, which broke. If the coordinator has not noticed
 	// the break yet, it ends that stream and releases its records now, instead of when their locks expire. An unknown id
@@ -422,13 +422,13 @@ func (x *ShareStart) GetReplacesMemberId() string {
 	return ""
 }
 
-// Asks for records, with `on_demand`.
+// Requests records in `on_demand` mode.
 type ShareDemand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records that may be pushed from now on, whatever is left of the demand before.
+	// The number of records that may be pushed from now on. Replaces any remaining demand.
 	Records int32 `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
-	// Only records of these partitions are pushed from now on. Empty: as before, which at first is all of the topics
-	// of `start`.
+	// Restricts deliveries to these partitions from now on. Empty keeps the previous selection, which is initially all
+	// topics in `start`.
 	Partitions    []*TopicPartitions `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -516,32 +516,33 @@ func (*ShareDrain) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{3}
 }
 
-// Settings of a share group. A field that is absent or 0 has the default.
+// Settings of a share group. A field that is absent or 0 takes its default.
 type ShareGroupSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How often a record is delivered before it is given up. Default: the broker's group.share.delivery.count.limit.
+	// Maximum delivery attempts per record. Default: the broker's group.share.delivery.count.limit.
 	DeliveryCountLimit int32 `protobuf:"varint,1,opt,name=delivery_count_limit,json=deliveryCountLimit,proto3" json:"delivery_count_limit,omitempty"`
-	// How long a consumer may take for a record, in milliseconds, before others get it. Default: the broker's
+	// How long a consumer may hold a record before it is redelivered to others, in milliseconds. Default: the broker's
 	// group.share.record.lock.duration.ms.
 	RecordLockDurationMs int32 `protobuf:"varint,2,opt,name=record_lock_duration_ms,json=recordLockDurationMs,proto3" json:"record_lock_duration_ms,omitempty"`
-	// Pause before a released record is delivered again, in milliseconds; it doubles with each delivery. Default:
-	// 1000. Absent is not 0: with 0 it is delivered again at once.
+	// Backoff before a released record is redelivered, in milliseconds. It doubles with each delivery. Default: 1000.
+	// Unlike an absent field, an explicit 0 redelivers immediately.
 	RetryBackoffMs *int32 `protobuf:"varint,3,opt,name=retry_backoff_ms,json=retryBackoffMs,proto3,oneof" json:"retry_backoff_ms,omitempty"`
-	// The longest such pause, in milliseconds. Default: 60,000.
+	// The maximum backoff, in milliseconds. Default: 60,000.
 	RetryBackoffMaxMs int32 `protobuf:"varint,4,opt,name=retry_backoff_max_ms,json=retryBackoffMaxMs,proto3" json:"retry_backoff_max_ms,omitempty"`
-	// Topic for records that are rejected, given up or expired (Kafka's errors.deadletterqueue.topic.name), with
-	// the reason in their headers. Default: none, they are dropped.
+	// The dead letter queue: a topic for records that are rejected, reach the delivery limit or expire (Kafka's
+	// errors.deadletterqueue.topic.name). The reason is added to their headers. By default there is none, and such
+	// records are dropped.
 	DeadLetterTopic string `protobuf:"bytes,5,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
 	// See ShareOrder.
 	Order ShareOrder `protobuf:"varint,6,opt,name=order,proto3,enum=barnabas.v1.ShareOrder" json:"order,omitempty"`
 	// See ShareOffsetReset (Kafka's share.auto.offset.reset).
 	AutoOffsetReset ShareOffsetReset `protobuf:"varint,7,opt,name=auto_offset_reset,json=autoOffsetReset,proto3,enum=barnabas.v1.ShareOffsetReset" json:"auto_offset_reset,omitempty"`
-	// With SHARE_OFFSET_RESET_BY_DURATION: how old the first record may be when the group begins, in milliseconds.
+	// With SHARE_OFFSET_RESET_BY_DURATION: the maximum age of the first record when the group starts, in milliseconds.
 	AutoOffsetResetDurationMs *int64 `protobuf:"varint,8,opt,name=auto_offset_reset_duration_ms,json=autoOffsetResetDurationMs,proto3,oneof" json:"auto_offset_reset_duration_ms,omitempty"`
-	// Whether records of transactions that are open or were aborted are delivered too (Kafka's share.isolation.level).
-	// Default: ISOLATION_LEVEL_READ_COMMITTED, they are not.
+	// Whether records of open and aborted transactions are delivered (Kafka's share.isolation.level). With the default,
+	// ISOLATION_LEVEL_READ_COMMITTED, they are not.
 	IsolationLevel *IsolationLevel `protobuf:"varint,9,opt,name=isolation_level,json=isolationLevel,proto3,enum=barnabas.v1.IsolationLevel,oneof" json:"isolation_level,omitempty"`
-	// Records of one partition that the group's consumers may have unacknowledged. Default: the broker's
+	// Maximum unacknowledged records per partition, across all of the group's consumers. Default: the broker's
 	// group.share.partition.max.record.locks.
 	PartitionMaxRecordLocks *int32 `protobuf:"varint,10,opt,name=partition_max_record_locks,json=partitionMaxRecordLocks,proto3,oneof" json:"partition_max_record_locks,omitempty"`
 	unknownFields           protoimpl.UnknownFields
@@ -648,20 +649,20 @@ func (x *ShareGroupSettings) GetPartitionMaxRecordLocks() int32 {
 	return 0
 }
 
-// Deals with records of one partition, in the same way.
+// Acknowledges records of one partition, all with the same outcome.
 type ShareAcknowledge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Comes back in the answer. Default: 0, and there is an answer all the same.
+	// Echoed in the response. A response is sent even for the default, 0.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
 	// Topic name.
 	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The records' offsets.
 	Offsets []int64 `protobuf:"varint,4,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
-	// What becomes of them.
+	// The outcome for these records.
 	Type AcknowledgeType `protobuf:"varint,5,opt,name=type,proto3,enum=barnabas.v1.AcknowledgeType" json:"type,omitempty"`
-	// With REJECT and RELEASE: why, for the headers of the dead letter. At most 1000 characters are kept.
+	// With REJECT and RELEASE: the reason to put in the dead letter's headers. Truncated to 1000 characters.
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -739,10 +740,10 @@ func (x *ShareAcknowledge) GetReason() string {
 	return ""
 }
 
-// What a consumer is told.
+// A server message on a ShareConsume stream.
 type ShareConsumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of these.
+	// The kind of response.
 	//
 	// Types that are valid to be assigned to Response:
 	//
@@ -750,7 +751,7 @@ type ShareConsumeResponse struct {
 	//	*ShareConsumeResponse_Records
 	//	*ShareConsumeResponse_Acknowledged
 	Response isShareConsumeResponse_Response `protobuf_oneof:"response"`
-	// The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not.
+	// Set if the caller has exceeded its quota: the next records follow after this many milliseconds.
 	ThrottleTimeMs *int32 `protobuf:"varint,4,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
@@ -842,7 +843,7 @@ type isShareConsumeResponse_Response interface {
 }
 
 type ShareConsumeResponse_Started struct {
-	// The answer to the start.
+	// The response to `start`.
 	Started *ShareStarted `protobuf:"bytes,1,opt,name=started,proto3,oneof"`
 }
 
@@ -852,7 +853,7 @@ type ShareConsumeResponse_Records struct {
 }
 
 type ShareConsumeResponse_Acknowledged struct {
-	// The answer to an acknowledgement.
+	// The response to an acknowledgement.
 	Acknowledged *ShareAcknowledged `protobuf:"bytes,3,opt,name=acknowledged,proto3,oneof"`
 }
 
@@ -862,12 +863,12 @@ func (*ShareConsumeResponse_Records) isShareConsumeResponse_Response() {}
 
 func (*ShareConsumeResponse_Acknowledged) isShareConsumeResponse_Response() {}
 
-// The consumer belongs to the group.
+// The consumer has joined the group.
 type ShareStarted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name there, for DescribeShareGroups.
+	// The consumer's member id, as shown by DescribeShareGroups.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// How long it may take for a record, in milliseconds, without a renewal.
+	// How long the consumer may hold a record without renewing its lock, in milliseconds.
 	RecordLockDurationMs int32 `protobuf:"varint,2,opt,name=record_lock_duration_ms,json=recordLockDurationMs,proto3" json:"record_lock_duration_ms,omitempty"`
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -917,10 +918,10 @@ func (x *ShareStarted) GetRecordLockDurationMs() int32 {
 	return 0
 }
 
-// Records that belong to the consumer until their lock ends.
+// Records that the consumer holds until their locks expire.
 type SharedRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order in which they are to be processed.
+	// In the order in which they should be processed.
 	Records       []*SharedRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -963,12 +964,12 @@ func (x *SharedRecords) GetRecords() []*SharedRecord {
 	return nil
 }
 
-// A record of a queue.
+// A record delivered from a queue.
 type SharedRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As it stands in the log.
+	// The record as stored in the log.
 	Record *ConsumedRecord `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
-	// 1 for the first delivery.
+	// The delivery attempt, starting at 1.
 	DeliveryCount int32 `protobuf:"varint,2,opt,name=delivery_count,json=deliveryCount,proto3" json:"delivery_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1018,15 +1019,15 @@ func (x *SharedRecord) GetDeliveryCount() int32 {
 	return 0
 }
 
-// What has become of an acknowledgement. When it comes without an error it holds, whatever fails later.
+// The result of an acknowledgement. If it has no error, the acknowledgement is durable and survives later failures.
 type ShareAcknowledged struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the acknowledgement.
+	// The correlation id of the acknowledgement.
 	CorrelationId uint64 `protobuf:"varint,1,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// Offsets that were refused, because the record is not this consumer's any more: its lock has ended, and
-	// another may process it. Empty: none.
+	// Offsets for which the acknowledgement was rejected because the consumer no longer holds the record. Its lock has
+	// expired, and another consumer may be processing it.
 	RefusedOffsets []int64 `protobuf:"varint,2,rep,packed,name=refused_offsets,json=refusedOffsets,proto3" json:"refused_offsets,omitempty"`
-	// Why: INVALID_RECORD_STATE.
+	// INVALID_RECORD_STATE if any offsets were rejected.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1083,7 +1084,7 @@ func (x *ShareAcknowledged) GetError() *Error {
 	return nil
 }
 
-// Asks for all.
+// Requests a list of all share groups.
 type ListShareGroupsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1120,12 +1121,12 @@ func (*ListShareGroupsRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{11}
 }
 
-// All that answered.
+// The share groups of all coordinators that responded.
 type ListShareGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Sorted by name.
 	Groups []*ListedShareGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Coordinators that did not answer: their groups are missing.
+	// Errors from coordinators that did not respond. Their groups are missing from the list.
 	Errors        []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1178,9 +1179,9 @@ func (x *ListShareGroupsResponse) GetErrors() []*Error {
 // A share group in a list.
 type ListedShareGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Consumers now.
+	// The current number of consumers.
 	Consumers     int32 `protobuf:"varint,2,opt,name=consumers,proto3" json:"consumers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1230,10 +1231,10 @@ func (x *ListedShareGroup) GetConsumers() int32 {
 	return 0
 }
 
-// Names groups.
+// Requests the details of share groups.
 type DescribeShareGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 1000.
+	// At most 1000 group ids.
 	GroupIds      []string `protobuf:"bytes,1,rep,name=group_ids,json=groupIds,proto3" json:"group_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1276,10 +1277,10 @@ func (x *DescribeShareGroupsRequest) GetGroupIds() []string {
 	return nil
 }
 
-// One answer for each.
+// The details of each group.
 type DescribeShareGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Groups        []*DescribedShareGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1325,19 +1326,19 @@ func (x *DescribeShareGroupsResponse) GetGroups() []*DescribedShareGroup {
 // A share group.
 type DescribedShareGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Node id of its coordinator; -1 if unknown.
+	// Node id of the coordinator; -1 if unknown.
 	CoordinatorId int32 `protobuf:"varint,2,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
-	// What is in force, defaults filled in.
+	// The effective settings, including defaults.
 	Settings *ShareGroupSettings `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
-	// Consumers now.
+	// The current consumers.
 	Members []*ShareGroupMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
-	// Partitions that it consumes or has consumed.
+	// The partitions that the group consumes or has consumed.
 	Partitions []*ShareGroupPartition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// GROUP_ID_NOT_FOUND, COORDINATOR_NOT_AVAILABLE and the like.
+	// Absent on success. Errors include GROUP_ID_NOT_FOUND and COORDINATOR_NOT_AVAILABLE.
 	Error *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
-	// What the operator has set, and nothing else.
+	// Only the settings made by the operator.
 	Config        *ShareGroupSettings `protobuf:"bytes,7,opt,name=config,proto3" json:"config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1422,16 +1423,16 @@ func (x *DescribedShareGroup) GetConfig() *ShareGroupSettings {
 	return nil
 }
 
-// A consumer.
+// A consumer in a share group.
 type ShareGroupMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name that it was given.
+	// The member id assigned to the consumer.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The client's id, if it gave one.
+	// The client id, if the consumer sent one.
 	ClientId string `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// The topics it consumes.
+	// The topics that it consumes.
 	Topics []string `protobuf:"bytes,3,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Records that it has not acknowledged.
+	// Number of records that it has not yet acknowledged.
 	InFlight      int32 `protobuf:"varint,4,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1495,24 +1496,25 @@ func (x *ShareGroupMember) GetInFlight() int32 {
 	return 0
 }
 
-// A partition as the group sees it.
+// A share group's progress in one partition.
 type ShareGroupPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// All records before it are done with.
+	// All records before this offset are finished.
 	StartOffset int64 `protobuf:"varint,3,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
-	// The partition's high watermark; -1 if it could not be found out.
+	// The partition's high watermark; -1 if unknown.
 	EndOffset int64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// Records that are not done with; -1 if unknown.
+	// Number of unfinished records; -1 if unknown.
 	Depth int64 `protobuf:"varint,5,opt,name=depth,proto3" json:"depth,omitempty"`
-	// Of these: with consumers.
+	// Number of unfinished records that consumers currently hold.
 	InFlight int32 `protobuf:"varint,6,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
-	// Of these: waiting for their time, or for a retry.
+	// Number of unfinished records that are delayed or waiting for a retry.
 	Waiting int64 `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// When the oldest record was written that consumers have or could have, in milliseconds since 1970; -1: none.
+	// Timestamp of the oldest record that is in flight or available for delivery, in milliseconds since the Unix epoch;
+	// -1 if there is none.
 	OldestTimestampMs int64 `protobuf:"varint,8,opt,name=oldest_timestamp_ms,json=oldestTimestampMs,proto3" json:"oldest_timestamp_ms,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1604,10 +1606,10 @@ func (x *ShareGroupPartition) GetOldestTimestampMs() int64 {
 	return 0
 }
 
-// Moves a group.
+// Resets the start offsets of a share group.
 type AlterShareGroupOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The group; it must have no consumers.
+	// The group's id. The group must have no consumers.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	// New start offsets.
 	Offsets       []*ShareGroupOffset `protobuf:"bytes,2,rep,name=offsets,proto3" json:"offsets,omitempty"`
@@ -1659,14 +1661,14 @@ func (x *AlterShareGroupOffsetsRequest) GetOffsets() []*ShareGroupOffset {
 	return nil
 }
 
-// A start offset.
+// The start offset of one partition.
 type ShareGroupOffset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The first record that is delivered; -1: the group forgets the partition, as if it had never consumed it.
+	// The first offset to deliver. -1 deletes the group's state for the partition, as if it had never been consumed.
 	StartOffset   int64 `protobuf:"varint,3,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1723,10 +1725,10 @@ func (x *ShareGroupOffset) GetStartOffset() int64 {
 	return 0
 }
 
-// Whether all were set.
+// The result of the reset, which is all or nothing.
 type AlterShareGroupOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Nothing was set: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST.
+	// Absent on success. Otherwise nothing was changed: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION or INVALID_REQUEST.
 	Error         *Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1772,9 +1774,9 @@ func (x *AlterShareGroupOffsetsResponse) GetError() *Error {
 // Sets the configuration of a group.
 type AlterShareGroupConfigRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The group.
+	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Replaces all that was set in this way. For fields that are absent or 0 the settings of the consumers count.
+	// Replaces the operator's entire configuration. For fields that are absent or 0, the consumers' settings apply.
 	Config        *ShareGroupSettings `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1824,10 +1826,10 @@ func (x *AlterShareGroupConfigRequest) GetConfig() *ShareGroupSettings {
 	return nil
 }
 
-// Whether it was set.
+// The result of the change.
 type AlterShareGroupConfigResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Nothing was set: INVALID_CONFIG, INVALID_GROUP_ID.
+	// Absent on success. Otherwise nothing was changed: INVALID_CONFIG or INVALID_GROUP_ID.
 	Error         *Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1870,10 +1872,10 @@ func (x *AlterShareGroupConfigResponse) GetError() *Error {
 	return nil
 }
 
-// Names groups.
+// Deletes share groups.
 type DeleteShareGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 1000.
+	// At most 1000 group ids.
 	GroupIds      []string `protobuf:"bytes,1,rep,name=group_ids,json=groupIds,proto3" json:"group_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1916,10 +1918,10 @@ func (x *DeleteShareGroupsRequest) GetGroupIds() []string {
 	return nil
 }
 
-// One answer for each.
+// The result for each group.
 type DeleteShareGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Groups        []*DeletedShareGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1962,12 +1964,12 @@ func (x *DeleteShareGroupsResponse) GetGroups() []*DeletedShareGroup {
 	return nil
 }
 
-// What has become of a deletion.
+// The result for one group.
 type DeletedShareGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// It is still there: NON_EMPTY_GROUP; or never was: GROUP_ID_NOT_FOUND.
+	// Absent on success. NON_EMPTY_GROUP if the group has consumers, or GROUP_ID_NOT_FOUND if it does not exist.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2017,10 +2019,10 @@ func (x *DeletedShareGroup) GetError() *Error {
 	return nil
 }
 
-// Names a group.
+// Requests the state of a share group.
 type ReadShareGroupStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The group.
+	// The group's id.
 	GroupId       string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2063,12 +2065,12 @@ func (x *ReadShareGroupStateRequest) GetGroupId() string {
 	return ""
 }
 
-// What it remembers.
+// The group's state.
 type ReadShareGroupStateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absent with an error.
+	// Absent on failure.
 	State *ShareGroupState `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
-	// GROUP_ID_NOT_FOUND, COORDINATOR_NOT_AVAILABLE and the like.
+	// Absent on success. Errors include GROUP_ID_NOT_FOUND and COORDINATOR_NOT_AVAILABLE.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2118,20 +2120,20 @@ func (x *ReadShareGroupStateResponse) GetError() *Error {
 	return nil
 }
 
-// What a share group remembers.
+// The stored state of a share group.
 type ShareGroupState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// As its consumers gave them; defaults are not filled in.
+	// The settings sent by consumers, without defaults filled in.
 	Settings *ShareGroupSettings `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
-	// As the operator gave them: they count first. Absent: nothing.
+	// The operator's settings, which take precedence. Absent if there are none.
 	Config *ShareGroupSettings `protobuf:"bytes,3,opt,name=config,proto3" json:"config,omitempty"`
-	// Those in which it has begun, by topic and number.
+	// The partitions that the group has started consuming, sorted by topic and partition.
 	Partitions []*ShareGroupPartitionState `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// The group is a copy of one in the cluster that its topics mirror, and has had no consumers here since: its dead
-	// letters are written once the topics are promoted. Writing it is refused with POLICY_VIOLATION where a topic is no
-	// mirror. Default: false.
+	// The group is a copy of a group in the cluster that its topics mirror, and has had no consumers in this cluster
+	// since. Its dead letters are written once the topics are promoted. Writing such a state is rejected with
+	// POLICY_VIOLATION if a topic is not a mirror. Default: false.
 	Mirrored      *bool `protobuf:"varint,5,opt,name=mirrored,proto3,oneof" json:"mirrored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2202,18 +2204,19 @@ func (x *ShareGroupState) GetMirrored() bool {
 	return false
 }
 
-// How far it is in one partition.
+// The stored state of a share group in one partition.
 type ShareGroupPartitionState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// All records before it are done with; -1: forget the partition.
+	// All records before this offset are finished. -1 deletes the state for the partition.
 	StartOffset int64 `protobuf:"varint,3,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
-	// Behind it, ascending: pages in which nothing is done with and nothing was delivered are left out.
+	// The pages from the start offset on, in ascending order. Pages without finished or delivered records are omitted.
 	Pages []*ShareGroupPage `protobuf:"bytes,4,rep,name=pages,proto3" json:"pages,omitempty"`
-	// A UUID in base64url: tells a topic from one that was deleted. Ignored when it is written.
+	// The topic's id, a UUID in base64url, which distinguishes it from a deleted topic of the same name. Ignored on
+	// write.
 	TopicId       string `protobuf:"bytes,5,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2289,9 +2292,9 @@ type ShareGroupPage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The offset of its first record, divided by 256.
 	Page int64 `protobuf:"varint,1,opt,name=page,proto3" json:"page,omitempty"`
-	// A bit for each record that is done with, lowest first; trailing zeros are left out.
+	// A bitmap of finished records, lowest first, with trailing zeros omitted.
 	Finished []byte `protobuf:"bytes,2,opt,name=finished,proto3" json:"finished,omitempty"`
-	// Records that were delivered and are not done with.
+	// Records that have been delivered but are not finished.
 	Tries         []*ShareGroupTry `protobuf:"bytes,3,rep,name=tries,proto3" json:"tries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2348,16 +2351,16 @@ func (x *ShareGroupPage) GetTries() []*ShareGroupTry {
 	return nil
 }
 
-// A record that was delivered.
+// The delivery state of one record.
 type ShareGroupTry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Offset in the page.
+	// The record's index in the page.
 	Index int32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// Deliveries that have ended.
+	// Number of delivery attempts that have ended.
 	Deliveries int32 `protobuf:"varint,2,opt,name=deliveries,proto3" json:"deliveries,omitempty"`
-	// When it may be delivered again, in milliseconds since 1970; 0: at once.
+	// When the record may be redelivered, in milliseconds since the Unix epoch; 0 means immediately.
 	DueMs int64 `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	// Set once it is given up: it is to be written to the dead letter topic, with this reason.
+	// Set once delivery is abandoned: the reason with which the record is to be written to the dead letter topic.
 	DeadReason    string `protobuf:"bytes,4,opt,name=dead_reason,json=deadReason,proto3" json:"dead_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2421,10 +2424,10 @@ func (x *ShareGroupTry) GetDeadReason() string {
 	return ""
 }
 
-// Gives a group a state.
+// Imports the state of a share group.
 type WriteShareGroupStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of ReadShareGroupState, with the names that topics have here.
+	// The state from ReadShareGroupState, with topics renamed to their names in this cluster.
 	State         *ShareGroupState `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2467,10 +2470,11 @@ func (x *WriteShareGroupStateRequest) GetState() *ShareGroupState {
 	return nil
 }
 
-// Whether it was written.
+// The result of the import.
 type WriteShareGroupStateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Nothing was written: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST, POLICY_VIOLATION.
+	// Absent on success. Otherwise nothing was written: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST or
+	// POLICY_VIOLATION.
 	Error         *Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -33,30 +33,31 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Queues: any number of consumers share the records of topics, and each record is accepted, released or
-// rejected on its own. docs/protocols/share-groups.md has the rules. Every node answers every call.
+// Queues (share groups): any number of consumers share the records of topics, and each record is accepted, released or
+// rejected individually. Every node serves every call. See docs/protocols/share-groups.md for the rules.
 type ShareServiceClient interface {
-	// One consumer. It starts, is pushed records, and acknowledges each. When the stream ends, for whatever
-	// reason, the records that it has not acknowledged are given to others at once. Unless the client has closed its
-	// side, that counts as a failed delivery of the records that it had started. Prefetched records keep their attempts.
-	// A stream that ends with a retriable
-	// error (the coordinator has moved, a node stops) is to be opened again.
+	// Runs one queue consumer, which sends `start`, receives records and acknowledges each. When the stream ends for any
+	// reason, its unacknowledged records are immediately redelivered to other consumers. Unless the client closed its
+	// side, this counts as a failed delivery for the records that it had started; prefetched records do not use up an
+	// attempt. Reopen a stream that ends with a retriable error, such as when the coordinator moves or a node stops.
 	ShareConsume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ShareConsumeRequest, ShareConsumeResponse], error)
-	// Share groups, by name. Those that the caller may not see are left out.
+	// Lists share groups by name, omitting those that the caller is not authorized to see.
 	ListShareGroups(ctx context.Context, in *ListShareGroupsRequest, opts ...grpc.CallOption) (*ListShareGroupsResponse, error)
-	// State, consumers, partitions and depth of share groups.
+	// Describes the state, consumers, partitions and queue depth of share groups.
 	DescribeShareGroups(ctx context.Context, in *DescribeShareGroupsRequest, opts ...grpc.CallOption) (*DescribeShareGroupsResponse, error)
-	// Sets where a group without consumers begins: what is before is done with, all else is delivered again.
+	// Resets the start offsets of a group that has no consumers. Earlier records count as finished, and all later ones
+	// are delivered again.
 	AlterShareGroupOffsets(ctx context.Context, in *AlterShareGroupOffsetsRequest, opts ...grpc.CallOption) (*AlterShareGroupOffsetsResponse, error)
-	// Sets what the operator wants of a group, for all of its consumers, from now on. The group is made where there is
-	// none.
+	// Sets the operator's configuration for a group, which applies to all of its consumers from now on. Creates the group
+	// if it does not exist.
 	AlterShareGroupConfig(ctx context.Context, in *AlterShareGroupConfigRequest, opts ...grpc.CallOption) (*AlterShareGroupConfigResponse, error)
-	// Forgets share groups without consumers.
+	// Deletes share groups that have no consumers.
 	DeleteShareGroups(ctx context.Context, in *DeleteShareGroupsRequest, opts ...grpc.CallOption) (*DeleteShareGroupsResponse, error)
-	// All that a share group remembers of its records: for a copy of it in another cluster that has the same records at the
+	// Exports the full delivery state of a share group, to copy it to another cluster that has the same records at the
 	// same offsets.
 	ReadShareGroupState(ctx context.Context, in *ReadShareGroupStateRequest, opts ...grpc.CallOption) (*ReadShareGroupStateResponse, error)
-	// Makes a group without consumers go on where another was. Partitions that are not named stay as they are.
+	// Imports delivery state into a group that has no consumers, so that it continues where another group left off.
+	// Partitions that are not listed are unchanged.
 	WriteShareGroupState(ctx context.Context, in *WriteShareGroupStateRequest, opts ...grpc.CallOption) (*WriteShareGroupStateResponse, error)
 }
 
@@ -155,30 +156,31 @@ func (c *shareServiceClient) WriteShareGroupState(ctx context.Context, in *Write
 // All implementations must embed UnimplementedShareServiceServer
 // for forward compatibility.
 //
-// Queues: any number of consumers share the records of topics, and each record is accepted, released or
-// rejected on its own. docs/protocols/share-groups.md has the rules. Every node answers every call.
+// Queues (share groups): any number of consumers share the records of topics, and each record is accepted, released or
+// rejected individually. Every node serves every call. See docs/protocols/share-groups.md for the rules.
 type ShareServiceServer interface {
-	// One consumer. It starts, is pushed records, and acknowledges each. When the stream ends, for whatever
-	// reason, the records that it has not acknowledged are given to others at once. Unless the client has closed its
-	// side, that counts as a failed delivery of the records that it had started. Prefetched records keep their attempts.
-	// A stream that ends with a retriable
-	// error (the coordinator has moved, a node stops) is to be opened again.
+	// Runs one queue consumer, which sends `start`, receives records and acknowledges each. When the stream ends for any
+	// reason, its unacknowledged records are immediately redelivered to other consumers. Unless the client closed its
+	// side, this counts as a failed delivery for the records that it had started; prefetched records do not use up an
+	// attempt. Reopen a stream that ends with a retriable error, such as when the coordinator moves or a node stops.
 	ShareConsume(grpc.BidiStreamingServer[ShareConsumeRequest, ShareConsumeResponse]) error
-	// Share groups, by name. Those that the caller may not see are left out.
+	// Lists share groups by name, omitting those that the caller is not authorized to see.
 	ListShareGroups(context.Context, *ListShareGroupsRequest) (*ListShareGroupsResponse, error)
-	// State, consumers, partitions and depth of share groups.
+	// Describes the state, consumers, partitions and queue depth of share groups.
 	DescribeShareGroups(context.Context, *DescribeShareGroupsRequest) (*DescribeShareGroupsResponse, error)
-	// Sets where a group without consumers begins: what is before is done with, all else is delivered again.
+	// Resets the start offsets of a group that has no consumers. Earlier records count as finished, and all later ones
+	// are delivered again.
 	AlterShareGroupOffsets(context.Context, *AlterShareGroupOffsetsRequest) (*AlterShareGroupOffsetsResponse, error)
-	// Sets what the operator wants of a group, for all of its consumers, from now on. The group is made where there is
-	// none.
+	// Sets the operator's configuration for a group, which applies to all of its consumers from now on. Creates the group
+	// if it does not exist.
 	AlterShareGroupConfig(context.Context, *AlterShareGroupConfigRequest) (*AlterShareGroupConfigResponse, error)
-	// Forgets share groups without consumers.
+	// Deletes share groups that have no consumers.
 	DeleteShareGroups(context.Context, *DeleteShareGroupsRequest) (*DeleteShareGroupsResponse, error)
-	// All that a share group remembers of its records: for a copy of it in another cluster that has the same records at the
+	// Exports the full delivery state of a share group, to copy it to another cluster that has the same records at the
 	// same offsets.
 	ReadShareGroupState(context.Context, *ReadShareGroupStateRequest) (*ReadShareGroupStateResponse, error)
-	// Makes a group without consumers go on where another was. Partitions that are not named stay as they are.
+	// Imports delivery state into a group that has no consumers, so that it continues where another group left off.
+	// Partitions that are not listed are unchanged.
 	WriteShareGroupState(context.Context, *WriteShareGroupStateRequest) (*WriteShareGroupStateResponse, error)
 	mustEmbedUnimplementedShareServiceServer()
 }

@@ -24,9 +24,9 @@ const (
 // Statements to run.
 type ExecuteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One statement, or several with a semicolon behind each.
+	// One statement, or several that each end with a semicolon.
 	Sql string `protobuf:"bytes,1,opt,name=sql,proto3" json:"sql,omitempty"`
-	// EMIT CHANGES begins with what is there already. Default: with new records.
+	// Start EMIT CHANGES queries with the existing records. By default they see only new records.
 	FromBeginning bool `protobuf:"varint,2,opt,name=from_beginning,json=fromBeginning,proto3" json:"from_beginning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -76,14 +76,14 @@ func (x *ExecuteRequest) GetFromBeginning() bool {
 	return false
 }
 
-// A part of the answer.
+// A part of a statement's result.
 type ExecuteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set in the first message of an answer that has rows.
+	// Set in the first message of a result that has rows.
 	Columns []*SqlColumn `protobuf:"bytes,1,rep,name=columns,proto3" json:"columns,omitempty"`
-	// Some rows.
+	// The next rows.
 	Rows []*SqlRow `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
-	// What a statement has done, or what there is to know of its result. Empty: nothing.
+	// The statement's status, or a notice about its result; may be empty.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. It sets no other field: skip it.
@@ -153,9 +153,9 @@ func (x *ExecuteResponse) GetHeartbeat() bool {
 // A column of a result.
 type SqlColumn struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Column name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its type, such as BIGINT or ARRAY<VARCHAR>.
+	// Column type, such as BIGINT or ARRAY<VARCHAR>.
 	Type          string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -208,10 +208,10 @@ func (x *SqlColumn) GetType() string {
 // A row of a result.
 type SqlRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A JSON object with a member for each column: {"user":"ann","count":3}. Times are texts in ISO 8601, bytes are in
+	// A JSON object with one member per column: {"user":"ann","count":3}. Times are ISO 8601 strings, and bytes are in
 	// base64.
 	Json string `protobuf:"bytes,1,opt,name=json,proto3" json:"json,omitempty"`
-	// With EMIT CHANGES: the row with this key is no part of the result any more. Only its key is set.
+	// With EMIT CHANGES: the row with this key has been removed from the result. Only its key is set.
 	Deleted       bool `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -26,12 +26,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// SQL over topics (docs/sql.md): SELECT reads what they have, CREATE … AS SELECT keeps a stream or table up to date. Served
-// by gateways.
+// SQL over topics (docs/sql.md). SELECT queries their records, and CREATE … AS SELECT continuously maintains a stream
+// or table. Served by gateways.
 type SqlServiceClient interface {
-	// Runs statements one after another, with the caller's rights. Each answers with its columns, its rows, and what there
-	// is to say. The stream ends after the last one; with EMIT CHANGES it goes on until the caller cancels it. What is wrong
-	// with a statement is INVALID_REQUEST, which names line and column; those before it have been run.
+	// Runs statements in order, with the caller's permissions. Each returns its columns, its rows and a status message.
+	// The stream ends after the last statement; with EMIT CHANGES it continues until the caller cancels it. An invalid
+	// statement fails with INVALID_REQUEST, which gives the line and column. The statements before it have already run.
 	Execute(ctx context.Context, in *ExecuteRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExecuteResponse], error)
 }
 
@@ -66,12 +66,12 @@ type SqlService_ExecuteClient = grpc.ServerStreamingClient[ExecuteResponse]
 // All implementations must embed UnimplementedSqlServiceServer
 // for forward compatibility.
 //
-// SQL over topics (docs/sql.md): SELECT reads what they have, CREATE … AS SELECT keeps a stream or table up to date. Served
-// by gateways.
+// SQL over topics (docs/sql.md). SELECT queries their records, and CREATE … AS SELECT continuously maintains a stream
+// or table. Served by gateways.
 type SqlServiceServer interface {
-	// Runs statements one after another, with the caller's rights. Each answers with its columns, its rows, and what there
-	// is to say. The stream ends after the last one; with EMIT CHANGES it goes on until the caller cancels it. What is wrong
-	// with a statement is INVALID_REQUEST, which names line and column; those before it have been run.
+	// Runs statements in order, with the caller's permissions. Each returns its columns, its rows and a status message.
+	// The stream ends after the last statement; with EMIT CHANGES it continues until the caller cancels it. An invalid
+	// statement fails with INVALID_REQUEST, which gives the line and column. The statements before it have already run.
 	Execute(*ExecuteRequest, grpc.ServerStreamingServer[ExecuteResponse]) error
 	mustEmbedUnimplementedSqlServiceServer()
 }

@@ -21,23 +21,23 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Something that keeps a group from its work.
+// A condition that keeps a group from processing.
 type StreamsStatusCode int32
 
 const (
 	// Never sent.
 	StreamsStatusCode_STREAMS_STATUS_CODE_UNSPECIFIED StreamsStatusCode = 0
-	// Others have a newer topology.
+	// Other members have a newer topology.
 	StreamsStatusCode_STREAMS_STATUS_CODE_STALE_TOPOLOGY StreamsStatusCode = 1
-	// Topics that the application reads are not there.
+	// Source topics of the application do not exist.
 	StreamsStatusCode_STREAMS_STATUS_CODE_MISSING_SOURCE_TOPICS StreamsStatusCode = 2
-	// Topics that are joined differ in their number of partitions.
+	// Joined topics have different partition counts.
 	StreamsStatusCode_STREAMS_STATUS_CODE_INCORRECTLY_PARTITIONED_TOPICS StreamsStatusCode = 3
-	// `topics_to_create` are not there.
+	// The topics in `topics_to_create` do not exist.
 	StreamsStatusCode_STREAMS_STATUS_CODE_MISSING_INTERNAL_TOPICS StreamsStatusCode = 4
-	// A member has asked all to end.
+	// A member has asked the application to shut down.
 	StreamsStatusCode_STREAMS_STATUS_CODE_SHUTDOWN_APPLICATION StreamsStatusCode = 5
-	// Others may join in the next moments; then tasks are assigned.
+	// The assignment is briefly delayed so that more members can join.
 	StreamsStatusCode_STREAMS_STATUS_CODE_ASSIGNMENT_DELAYED StreamsStatusCode = 6
 )
 
@@ -90,12 +90,12 @@ func (StreamsStatusCode) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_streams_group_proto_rawDescGZIP(), []int{0}
 }
 
-// What the application does, in parts that are worked on apart from each other.
+// The application's topology, divided into subtopologies that are processed independently.
 type StreamsTopology struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grows when the application is changed while it runs.
+	// The topology epoch, which increases when the running application is changed.
 	Epoch int32 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// At least one.
+	// At least one subtopology.
 	Subtopologies []*Subtopology `protobuf:"bytes,2,rep,name=subtopologies,proto3" json:"subtopologies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -145,20 +145,20 @@ func (x *StreamsTopology) GetSubtopologies() []*Subtopology {
 	return nil
 }
 
-// A part of a topology. It has a task for each partition of the largest topic that it reads.
+// A part of a topology. It has one task per partition of its largest input topic.
 type Subtopology struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique in the topology.
+	// Unique within the topology.
 	SubtopologyId string `protobuf:"bytes,1,opt,name=subtopology_id,json=subtopologyId,proto3" json:"subtopology_id,omitempty"`
-	// Topics that it reads and that others write.
+	// External topics that the subtopology reads.
 	SourceTopics []string `protobuf:"bytes,2,rep,name=source_topics,json=sourceTopics,proto3" json:"source_topics,omitempty"`
 	// Repartition topics that it writes.
 	RepartitionSinkTopics []string `protobuf:"bytes,3,rep,name=repartition_sink_topics,json=repartitionSinkTopics,proto3" json:"repartition_sink_topics,omitempty"`
 	// Repartition topics that it reads.
 	RepartitionSourceTopics []*StreamsInternalTopic `protobuf:"bytes,4,rep,name=repartition_source_topics,json=repartitionSourceTopics,proto3" json:"repartition_source_topics,omitempty"`
-	// Changelogs of its state. It has state if there are any.
+	// The changelog topics of its state stores. A subtopology is stateful if it has any.
 	StateChangelogTopics []*StreamsInternalTopic `protobuf:"bytes,5,rep,name=state_changelog_topics,json=stateChangelogTopics,proto3" json:"state_changelog_topics,omitempty"`
-	// Topics that it joins.
+	// Sets of topics that it joins.
 	CopartitionGroups []*CopartitionedTopics `protobuf:"bytes,6,rep,name=copartition_groups,json=copartitionGroups,proto3" json:"copartition_groups,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -239,7 +239,7 @@ func (x *Subtopology) GetCopartitionGroups() []*CopartitionedTopics {
 // Topics that must have the same number of partitions.
 type CopartitionedTopics struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names, of source and repartition topics.
+	// Names of source and repartition topics.
 	Topics        []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -282,16 +282,16 @@ func (x *CopartitionedTopics) GetTopics() []string {
 	return nil
 }
 
-// A topic that belongs to the application.
+// An internal topic of the application.
 type StreamsInternalTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: as many as the topics that its records come from.
+	// Partition count; 0 means the same as the upstream topics.
 	Partitions int32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// 0: the cluster's default.
+	// Replication factor; 0 means the cluster's default.
 	ReplicationFactor int32 `protobuf:"varint,3,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
-	// Its configuration, by key.
+	// The topic's configuration.
 	Configs       map[string]string `protobuf:"bytes,4,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -355,14 +355,14 @@ func (x *StreamsInternalTopic) GetConfigs() map[string]string {
 	return nil
 }
 
-// Tasks, by what a member does with them.
+// A member's tasks, by role.
 type StreamsTasks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The member works on them.
+	// Tasks that the member processes.
 	Active []*SubtopologyTasks `protobuf:"bytes,1,rep,name=active,proto3" json:"active,omitempty"`
-	// The member keeps their state, to take over when another ends.
+	// Tasks whose state the member replicates, to take over if their owner fails.
 	Standby []*SubtopologyTasks `protobuf:"bytes,2,rep,name=standby,proto3" json:"standby,omitempty"`
-	// The member fetches their state, to take over when it has it.
+	// Tasks whose state the member is restoring, to take over once it has caught up.
 	Warmup        []*SubtopologyTasks `protobuf:"bytes,3,rep,name=warmup,proto3" json:"warmup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -422,11 +422,11 @@ func (x *StreamsTasks) GetWarmup() []*SubtopologyTasks {
 // Tasks of one subtopology.
 type SubtopologyTasks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
+	// The subtopology's id.
 	SubtopologyId string `protobuf:"bytes,1,opt,name=subtopology_id,json=subtopologyId,proto3" json:"subtopology_id,omitempty"`
-	// The tasks' numbers: each reads the partitions of its number.
+	// Task numbers. Each task reads the partitions with its number.
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
-	// Of active tasks that a member has: its epoch when it was given each. Empty in requests and targets.
+	// For a member's active tasks: the member epoch at which each was assigned. Empty in requests and target assignments.
 	AssignmentEpochs []int32 `protobuf:"varint,3,rep,packed,name=assignment_epochs,json=assignmentEpochs,proto3" json:"assignment_epochs,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -483,14 +483,14 @@ func (x *SubtopologyTasks) GetAssignmentEpochs() []int32 {
 	return nil
 }
 
-// How much of a task's state a member has.
+// How far a member has restored a task's state.
 type StreamsTaskOffset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of which subtopology.
+	// The subtopology's id.
 	SubtopologyId string `protobuf:"bytes,1,opt,name=subtopology_id,json=subtopologyId,proto3" json:"subtopology_id,omitempty"`
 	// The task's number.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Summed over its changelogs.
+	// The sum of the offsets of the task's changelogs.
 	Offset        int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -547,12 +547,12 @@ func (x *StreamsTaskOffset) GetOffset() int64 {
 	return 0
 }
 
-// Where a member answers questions about its state.
+// The endpoint at which a member serves interactive queries.
 type StreamsEndpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Host name or address.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	// From 1 to 65535.
+	// Port, from 1 to 65535.
 	Port          int32 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -602,44 +602,45 @@ func (x *StreamsEndpoint) GetPort() int32 {
 	return 0
 }
 
-// A member joins, lives, confirms tasks, or leaves.
+// A heartbeat, with which a member joins, stays alive, acknowledges tasks or leaves.
 type StreamsGroupHeartbeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Kafka's group.id: the application.id. INCONSISTENT_GROUP_PROTOCOL where the group has members of another kind.
+	// Kafka's group.id, which is the application.id. INCONSISTENT_GROUP_PROTOCOL if the group has members of another
+	// type.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Chosen by the member, a UUID.
+	// A UUID chosen by the member.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// 0: joins. -1: leaves. -2: a static member leaves for a moment. Else as the last answer told it.
+	// The epoch from the last response. 0 joins, -1 leaves, and -2 leaves temporarily (static members).
 	MemberEpoch int32 `protobuf:"varint,3,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// A static member's name; absent: as it was.
+	// The instance id of a static member; absent if unchanged.
 	InstanceId *string `protobuf:"bytes,4,opt,name=instance_id,json=instanceId,proto3,oneof" json:"instance_id,omitempty"`
-	// The member's rack; absent: as it was.
+	// The member's rack; absent if unchanged.
 	RackId *string `protobuf:"bytes,5,opt,name=rack_id,json=rackId,proto3,oneof" json:"rack_id,omitempty"`
-	// How long the member may take to give tasks up, in milliseconds. Needed to join.
+	// How long the member may take to revoke tasks, in milliseconds. Required to join.
 	RebalanceTimeoutMs *int32 `protobuf:"varint,6,opt,name=rebalance_timeout_ms,json=rebalanceTimeoutMs,proto3,oneof" json:"rebalance_timeout_ms,omitempty"`
-	// Needed to join. INVALID_REQUEST where members work by another topology of the same epoch.
+	// Required to join. INVALID_REQUEST if other members run a different topology with the same epoch.
 	Topology *StreamsTopology `protobuf:"bytes,7,opt,name=topology,proto3" json:"topology,omitempty"`
-	// All tasks that the member has; absent: as it was told. None where it joins.
+	// All tasks that the member owns; absent if unchanged. A joining member must own none.
 	Owned *StreamsTasks `protobuf:"bytes,8,opt,name=owned,proto3" json:"owned,omitempty"`
-	// `assignment_version` of the assignment that `owned` comes from; 0: not known.
+	// The `assignment_version` that `owned` is based on; 0 if unknown.
 	AppliedVersion int32 `protobuf:"varint,9,opt,name=applied_version,json=appliedVersion,proto3" json:"applied_version,omitempty"`
-	// The same for members in one process, which share their state; absent: as it was.
+	// Identifies the process, whose members share their state; absent if unchanged.
 	ProcessId *string `protobuf:"bytes,10,opt,name=process_id,json=processId,proto3,oneof" json:"process_id,omitempty"`
-	// Absent: as it was, or none.
+	// The endpoint for interactive queries; absent if unchanged or if there is none.
 	UserEndpoint *StreamsEndpoint `protobuf:"bytes,11,opt,name=user_endpoint,json=userEndpoint,proto3" json:"user_endpoint,omitempty"`
-	// What is known of the place of the process, by name; used where it joins.
+	// Tags that describe the location of the process. Used when the member joins.
 	ClientTags map[string]string `protobuf:"bytes,12,rep,name=client_tags,json=clientTags,proto3" json:"client_tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// For tasks whose state the member has. Empty: as it was.
+	// Changelog offsets of the tasks whose state the member has; empty if unchanged.
 	TaskOffsets []*StreamsTaskOffset `protobuf:"bytes,13,rep,name=task_offsets,json=taskOffsets,proto3" json:"task_offsets,omitempty"`
-	// The ends of the changelogs, in the same way.
+	// Changelog end offsets of those tasks; empty if unchanged.
 	TaskEndOffsets []*StreamsTaskOffset `protobuf:"bytes,14,rep,name=task_end_offsets,json=taskEndOffsets,proto3" json:"task_end_offsets,omitempty"`
-	// All members are to end.
+	// Asks all members to shut down.
 	ShutdownApplication bool `protobuf:"varint,15,opt,name=shutdown_application,json=shutdownApplication,proto3" json:"shutdown_application,omitempty"`
-	// A name for logs and DescribeStreamsGroups.
+	// The client id shown in logs and DescribeStreamsGroups.
 	ClientId string `protobuf:"bytes,16,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// Where the member is, for people: set by a node that speaks for a client; else the peer's address.
+	// The client's host, for display. Set by a node that acts on behalf of a client; defaults to the peer's address.
 	ClientHost *string `protobuf:"bytes,17,opt,name=client_host,json=clientHost,proto3,oneof" json:"client_host,omitempty"`
-	// `endpoints_epoch` of the last answer; absent: none. Endpoints are told where there are others since.
+	// The `endpoints_epoch` of the last response, if any. The response includes endpoints if they have changed since.
 	EndpointsEpoch *int32 `protobuf:"varint,18,opt,name=endpoints_epoch,json=endpointsEpoch,proto3,oneof" json:"endpoints_epoch,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -801,12 +802,12 @@ func (x *StreamsGroupHeartbeatRequest) GetEndpointsEpoch() int32 {
 	return 0
 }
 
-// What a member is told of its group.
+// A group status reported to a member.
 type StreamsStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it is.
+	// The condition.
 	Code StreamsStatusCode `protobuf:"varint,1,opt,name=code,proto3,enum=barnabas.v1.StreamsStatusCode" json:"code,omitempty"`
-	// For people.
+	// A human-readable description.
 	Detail        string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -856,14 +857,14 @@ func (x *StreamsStatus) GetDetail() string {
 	return ""
 }
 
-// Whom to ask for state.
+// The partitions whose state can be queried at an endpoint.
 type StreamsEndpointPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where a member answers.
+	// The member's endpoint.
 	Endpoint *StreamsEndpoint `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	// What its active tasks read.
+	// The input partitions of its active tasks.
 	Active []*StreamsTopicPartitions `protobuf:"bytes,2,rep,name=active,proto3" json:"active,omitempty"`
-	// What its standby tasks would read.
+	// The input partitions of its standby tasks.
 	Standby       []*StreamsTopicPartitions `protobuf:"bytes,3,rep,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -925,7 +926,7 @@ type StreamsTopicPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partitions, from 0.
+	// Partition numbers, starting at 0.
 	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -975,28 +976,29 @@ func (x *StreamsTopicPartitions) GetPartitions() []int32 {
 	return nil
 }
 
-// The coordinator's answer.
+// The coordinator's response to a heartbeat.
 type StreamsGroupHeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The member's epoch from now on.
+	// The member epoch to use from now on.
 	MemberEpoch int32 `protobuf:"varint,1,opt,name=member_epoch,json=memberEpoch,proto3" json:"member_epoch,omitempty"`
-	// Speak again within this many milliseconds.
+	// Send the next heartbeat within this many milliseconds.
 	HeartbeatIntervalMs int32 `protobuf:"varint,2,opt,name=heartbeat_interval_ms,json=heartbeatIntervalMs,proto3" json:"heartbeat_interval_ms,omitempty"`
-	// All tasks that the member may have; absent where it leaves.
+	// All tasks that the member may own; absent if it is leaving.
 	Assignment *StreamsTasks `protobuf:"bytes,3,opt,name=assignment,proto3" json:"assignment,omitempty"`
-	// Grows whenever `assignment` changes.
+	// Increases whenever `assignment` changes.
 	AssignmentVersion int32 `protobuf:"varint,4,opt,name=assignment_version,json=assignmentVersion,proto3" json:"assignment_version,omitempty"`
-	// None where all is well.
+	// Empty if the group is healthy.
 	Statuses []*StreamsStatus `protobuf:"bytes,5,rep,name=statuses,proto3" json:"statuses,omitempty"`
-	// Topics of the application that are not there. The member, or a node that speaks for it, makes them with its own rights.
+	// Internal topics that do not exist yet. The member, or a node that acts on its behalf, creates them with the
+	// member's permissions.
 	TopicsToCreate []*StreamsInternalTopic `protobuf:"bytes,6,rep,name=topics_to_create,json=topicsToCreate,proto3" json:"topics_to_create,omitempty"`
-	// Another number whenever `endpoints` have changed.
+	// Changes whenever `endpoints` changes.
 	EndpointsEpoch int32 `protobuf:"varint,7,opt,name=endpoints_epoch,json=endpointsEpoch,proto3" json:"endpoints_epoch,omitempty"`
-	// Of members with a user_endpoint.
+	// The endpoints of members that have a user_endpoint.
 	Endpoints []*StreamsEndpointPartitions `protobuf:"bytes,8,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// Tell offsets of tasks that often, in milliseconds.
+	// How often to report task offsets, in milliseconds.
 	TaskOffsetIntervalMs int32 `protobuf:"varint,9,opt,name=task_offset_interval_ms,json=taskOffsetIntervalMs,proto3" json:"task_offset_interval_ms,omitempty"`
-	// A member that lacks no more than so many records of a task's state may take it over.
+	// The maximum changelog lag, in records, at which a member may take over a task.
 	AcceptableRecoveryLag int64 `protobuf:"varint,10,opt,name=acceptable_recovery_lag,json=acceptableRecoveryLag,proto3" json:"acceptable_recovery_lag,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
@@ -1111,10 +1113,10 @@ func (x *StreamsGroupHeartbeatResponse) GetError() *Error {
 	return nil
 }
 
-// Asks for streams groups in full.
+// Requests the details of streams groups.
 type DescribeStreamsGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At least one.
+	// At least one group id.
 	GroupIds      []string `protobuf:"bytes,1,rep,name=group_ids,json=groupIds,proto3" json:"group_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1157,10 +1159,10 @@ func (x *DescribeStreamsGroupsRequest) GetGroupIds() []string {
 	return nil
 }
 
-// Answers.
+// The details of each group.
 type DescribeStreamsGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Groups        []*DescribedStreamsGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1203,23 +1205,23 @@ func (x *DescribeStreamsGroupsResponse) GetGroups() []*DescribedStreamsGroup {
 	return nil
 }
 
-// One streams group in full.
+// The details of one streams group.
 type DescribedStreamsGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Kafka's name: Empty, NotReady, Assigning, Reconciling or Stable. Of a group that is not ready topics are missing, or do
-	// not fit together.
+	// The state, by Kafka's name: Empty, NotReady, Assigning, Reconciling or Stable. NotReady means that topics are
+	// missing or incompatible.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	// Grows when members, the topology or its topics change.
+	// The group epoch, which increases when the members, the topology or its topics change.
 	Epoch int32 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The epoch that the target assignment was made for.
+	// The group epoch for which the target assignment was computed.
 	TargetEpoch int32 `protobuf:"varint,4,opt,name=target_epoch,json=targetEpoch,proto3" json:"target_epoch,omitempty"`
-	// Internal topics have the partitions that they were found to need, where these are known.
+	// The topology, with the derived partition counts of internal topics where they are known.
 	Topology *StreamsTopology `protobuf:"bytes,5,opt,name=topology,proto3" json:"topology,omitempty"`
-	// In order of ids.
+	// Sorted by member id.
 	Members []*DescribedStreamsMember `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
-	// Absent on success: GROUP_ID_NOT_FOUND and others.
+	// Absent on success. Errors include GROUP_ID_NOT_FOUND.
 	Error         *Error `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1304,36 +1306,36 @@ func (x *DescribedStreamsGroup) GetError() *Error {
 	return nil
 }
 
-// A member of a streams group in full.
+// The details of one member of a streams group.
 type DescribedStreamsMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id.
+	// The member's id.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// A static member's name; empty for others.
+	// The instance id of a static member; empty for dynamic members.
 	InstanceId string `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// Its rack.
+	// The member's rack.
 	RackId string `protobuf:"bytes,3,opt,name=rack_id,json=rackId,proto3" json:"rack_id,omitempty"`
-	// Its name for itself.
+	// The member's client id.
 	ClientId string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// Where it is.
+	// The member's host.
 	ClientHost string `protobuf:"bytes,5,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
-	// How far it has come.
+	// The member's epoch.
 	Epoch int32 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Of the topology that it has.
+	// The epoch of the member's topology.
 	TopologyEpoch int32 `protobuf:"varint,7,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
-	// The same for members in one process.
+	// Identifies the process that the member runs in.
 	ProcessId string `protobuf:"bytes,8,opt,name=process_id,json=processId,proto3" json:"process_id,omitempty"`
-	// Where it answers questions about its state; absent: nowhere.
+	// The endpoint for interactive queries; absent if there is none.
 	UserEndpoint *StreamsEndpoint `protobuf:"bytes,9,opt,name=user_endpoint,json=userEndpoint,proto3" json:"user_endpoint,omitempty"`
-	// As it gave them.
+	// The tags that the member reported.
 	ClientTags map[string]string `protobuf:"bytes,10,rep,name=client_tags,json=clientTags,proto3" json:"client_tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// What it has, without what it is giving up.
+	// The member's current tasks, excluding those being revoked.
 	Assignment *StreamsTasks `protobuf:"bytes,11,opt,name=assignment,proto3" json:"assignment,omitempty"`
-	// What it shall have.
+	// The member's target assignment.
 	Target *StreamsTasks `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`
-	// As it has told last.
+	// The changelog offsets that the member last reported.
 	TaskOffsets []*StreamsTaskOffset `protobuf:"bytes,13,rep,name=task_offsets,json=taskOffsets,proto3" json:"task_offsets,omitempty"`
-	// As it has told last.
+	// The changelog end offsets that the member last reported.
 	TaskEndOffsets []*StreamsTaskOffset `protobuf:"bytes,14,rep,name=task_end_offsets,json=taskEndOffsets,proto3" json:"task_end_offsets,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -24,15 +24,15 @@ const (
 // One client's metrics.
 type PushTelemetryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the client once: a UUID, so that no other client has it. 1 to 64 characters.
+	// A unique id, such as a UUID, that the client chooses once. 1 to 64 characters.
 	ClientInstanceId string `protobuf:"bytes,1,opt,name=client_instance_id,json=clientInstanceId,proto3" json:"client_instance_id,omitempty"`
-	// The library that it uses, as `barnabas-typescript`.
+	// The client library, such as `barnabas-typescript`.
 	ClientSoftwareName string `protobuf:"bytes,2,opt,name=client_software_name,json=clientSoftwareName,proto3" json:"client_software_name,omitempty"`
-	// Its version.
+	// The library's version.
 	ClientSoftwareVersion string `protobuf:"bytes,3,opt,name=client_software_version,json=clientSoftwareVersion,proto3" json:"client_software_version,omitempty"`
-	// Values of now. At most 100.
+	// The current values of at most 100 metrics.
 	Metrics []*ClientMetric `protobuf:"bytes,4,rep,name=metrics,proto3" json:"metrics,omitempty"`
-	// The client ends: its values are forgotten.
+	// The client is shutting down, so the node discards its metrics.
 	Terminating   bool `protobuf:"varint,5,opt,name=terminating,proto3" json:"terminating,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -103,12 +103,12 @@ func (x *PushTelemetryRequest) GetTerminating() bool {
 	return false
 }
 
-// A value.
+// The value of one metric.
 type ClientMetric struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lower-case words with dots between, as Kafka's clients call it without `org.apache.kafka.`: producer.record.send.total.
+	// Kafka's dotted, lower-case metric name without the `org.apache.kafka.` prefix, such as producer.record.send.total.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Of now; a total since the client began.
+	// The current value. Totals are cumulative since the client started.
 	Value         float64 `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -158,12 +158,12 @@ func (x *ClientMetric) GetValue() float64 {
 	return 0
 }
 
-// What is wanted next.
+// Instructions for the next push.
 type PushTelemetryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// When to push again, in milliseconds.
 	PushIntervalMs int32 `protobuf:"varint,1,opt,name=push_interval_ms,json=pushIntervalMs,proto3" json:"push_interval_ms,omitempty"`
-	// Metrics whose names begin with one of these. `*` stands for all; empty: none are wanted now.
+	// Prefixes of the metric names to push. `*` matches all; empty means that no metrics are currently requested.
 	RequestedMetrics []string `protobuf:"bytes,2,rep,name=requested_metrics,json=requestedMetrics,proto3" json:"requested_metrics,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -213,7 +213,7 @@ func (x *PushTelemetryResponse) GetRequestedMetrics() []string {
 	return nil
 }
 
-// Asks for names.
+// Requests the names of the client metrics subscriptions.
 type ListClientMetricsResourcesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -250,10 +250,10 @@ func (*ListClientMetricsResourcesRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_telemetry_service_proto_rawDescGZIP(), []int{3}
 }
 
-// All of them.
+// All client metrics subscriptions.
 type ListClientMetricsResourcesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In order.
+	// The subscription names, sorted.
 	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

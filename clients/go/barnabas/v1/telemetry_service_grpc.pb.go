@@ -27,13 +27,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// What clients measure, gathered at the nodes that they talk to (KIP-714), so that an operator sees how clients are
-// doing without touching their programs. Nodes show it on their /metrics page as barnabas_client_metrics.
-// Served by gateways and brokers.
+// Collects client metrics at the nodes that clients connect to (KIP-714), so that operators can monitor clients without
+// changing applications. Nodes export them on /metrics as barnabas_client_metrics. Served by gateways and brokers.
 type TelemetryServiceClient interface {
-	// Brings what was asked for last time, at first nothing, and hears what is wanted next and when. Any node takes it.
+	// Pushes the metrics that the previous response requested (none on the first call), and returns which metrics to push
+	// next and when. Any node accepts the call.
 	PushTelemetry(ctx context.Context, in *PushTelemetryRequest, opts ...grpc.CallOption) (*PushTelemetryResponse, error)
-	// The names of the subscriptions (configurations of type CLIENT_METRICS) that say what is wanted of which clients.
+	// Lists the client metrics subscriptions (configurations of type CLIENT_METRICS), which select the metrics to collect
+	// from each client.
 	ListClientMetricsResources(ctx context.Context, in *ListClientMetricsResourcesRequest, opts ...grpc.CallOption) (*ListClientMetricsResourcesResponse, error)
 }
 
@@ -69,13 +70,14 @@ func (c *telemetryServiceClient) ListClientMetricsResources(ctx context.Context,
 // All implementations must embed UnimplementedTelemetryServiceServer
 // for forward compatibility.
 //
-// What clients measure, gathered at the nodes that they talk to (KIP-714), so that an operator sees how clients are
-// doing without touching their programs. Nodes show it on their /metrics page as barnabas_client_metrics.
-// Served by gateways and brokers.
+// Collects client metrics at the nodes that clients connect to (KIP-714), so that operators can monitor clients without
+// changing applications. Nodes export them on /metrics as barnabas_client_metrics. Served by gateways and brokers.
 type TelemetryServiceServer interface {
-	// Brings what was asked for last time, at first nothing, and hears what is wanted next and when. Any node takes it.
+	// Pushes the metrics that the previous response requested (none on the first call), and returns which metrics to push
+	// next and when. Any node accepts the call.
 	PushTelemetry(context.Context, *PushTelemetryRequest) (*PushTelemetryResponse, error)
-	// The names of the subscriptions (configurations of type CLIENT_METRICS) that say what is wanted of which clients.
+	// Lists the client metrics subscriptions (configurations of type CLIENT_METRICS), which select the metrics to collect
+	// from each client.
 	ListClientMetricsResources(context.Context, *ListClientMetricsResourcesRequest) (*ListClientMetricsResourcesResponse, error)
 	mustEmbedUnimplementedTelemetryServiceServer()
 }

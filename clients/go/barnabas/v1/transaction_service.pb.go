@@ -21,23 +21,23 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Where a transactional id stands.
+// The state of a transactional id.
 type TransactionState int32
 
 const (
 	// Never sent.
 	TransactionState_TRANSACTION_STATE_UNSPECIFIED TransactionState = 0
-	// Nothing has been written since the producer began.
+	// The producer has written nothing since it was initialized.
 	TransactionState_TRANSACTION_STATE_EMPTY TransactionState = 1
 	// A transaction is open.
 	TransactionState_TRANSACTION_STATE_ONGOING TransactionState = 2
-	// It is committed, and its partitions are being told.
+	// The commit is decided, and markers are being written to the partitions.
 	TransactionState_TRANSACTION_STATE_PREPARE_COMMIT TransactionState = 3
-	// It is aborted, and its partitions are being told.
+	// The abort is decided, and markers are being written to the partitions.
 	TransactionState_TRANSACTION_STATE_PREPARE_ABORT TransactionState = 4
-	// The last one was committed.
+	// The last transaction was committed.
 	TransactionState_TRANSACTION_STATE_COMPLETE_COMMIT TransactionState = 5
-	// The last one was aborted.
+	// The last transaction was aborted.
 	TransactionState_TRANSACTION_STATE_COMPLETE_ABORT TransactionState = 6
 )
 
@@ -90,18 +90,18 @@ func (TransactionState) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_transaction_service_proto_rawDescGZIP(), []int{0}
 }
 
-// Begins a producer.
+// Initializes a transactional producer.
 type InitTransactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Kafka's transactional.id; 1 to 255 characters. The same after each restart of the same part of a service.
+	// Kafka's transactional.id; 1 to 255 characters. It must stay the same across restarts of an application instance.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// How long a transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. Above the
-	// cluster's transaction.max.timeout.ms: INVALID_TRANSACTION_TIMEOUT.
+	// How long a transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. A value above the
+	// cluster's transaction.max.timeout.ms is INVALID_TRANSACTION_TIMEOUT.
 	TransactionTimeoutMs int32 `protobuf:"varint,2,opt,name=transaction_timeout_ms,json=transactionTimeoutMs,proto3" json:"transaction_timeout_ms,omitempty"`
-	// A producer that goes on after an error: its id and epoch. PRODUCER_FENCED if another has begun meanwhile.
-	// Absent: a new producer.
+	// The current id of a producer that is recovering from an error; absent for a new producer. The call fails with
+	// PRODUCER_FENCED if another producer has been initialized in the meantime.
 	ProducerId *int64 `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
-	// With producer_id.
+	// The producer's current epoch. Set together with producer_id.
 	ProducerEpoch *int32 `protobuf:"varint,4,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -168,20 +168,22 @@ func (x *InitTransactionsRequest) GetProducerEpoch() int32 {
 // The producer's identity.
 type InitTransactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For batch headers.
+	// The producer id to put in batch headers.
 	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// For batch headers. Sequences begin at 0 in each partition.
+	// The producer epoch to put in batch headers. Sequence numbers start at 0 in each partition.
 	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	// Absent on success.
 	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	// The producer may commit a transaction of a single batch by writing it: without the transactional flag, with its id
-	// and epoch, in a ProduceRequest that names the transactional id. Its epoch stays, and its sequences go on. Where such
-	// a batch has no clear answer, InitTransactions with the producer's id keeps it from arriving later.
+	// If true, the producer may commit a single-batch transaction just by writing the batch: with its id and epoch but
+	// without the transactional flag, in a ProduceRequest that has the transactional id. The epoch is unchanged and
+	// sequence numbers continue. If the outcome of such a write is unknown, InitTransactions with the producer's id
+	// prevents it from being appended later.
 	DirectCommits *bool `protobuf:"varint,4,opt,name=direct_commits,json=directCommits,proto3,oneof" json:"direct_commits,omitempty"`
-	// The producer may commit a transaction in one partition at its leader. It sends every batch with registers_partitions
-	// of ProduceRequest, and behind them a commit marker: a control batch with the transactional flag, the coordinator epoch
-	// -1 and the next sequence. Its epoch stays, and its sequences go on. Any other transaction ends by EndTransaction.
-	// Where the marker has no clear answer, InitTransactions with the producer's id ends the transaction.
+	// If true, the producer may commit a single-partition transaction directly at the leader. It sends every batch with
+	// registers_partitions set in ProduceRequest, followed by a commit marker: a control batch with the transactional
+	// flag, coordinator epoch -1 and the next sequence number. The epoch is unchanged and sequence numbers continue. All
+	// other transactions end with EndTransaction. If the outcome of writing the marker is unknown, InitTransactions with
+	// the producer's id ends the transaction.
 	LeaderCommits *bool `protobuf:"varint,5,opt,name=leader_commits,json=leaderCommits,proto3,oneof" json:"leader_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -257,14 +259,14 @@ type EndTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's transactional.id.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// The producer's.
+	// The producer's id.
 	ProducerId int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// The producer's.
+	// The producer's epoch.
 	ProducerEpoch int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
 	// True commits, false aborts.
 	Commit bool `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`
-	// The producer goes on with the next epoch in the same partitions and groups: they stay registered for it, where it had
-	// something open. See leader_commits of InitTransactionsResponse.
+	// If the producer had an open transaction, keeps its partitions and groups registered for the next epoch. See
+	// leader_commits in InitTransactionsResponse.
 	KeepsPartitions *bool `protobuf:"varint,5,opt,name=keeps_partitions,json=keepsPartitions,proto3,oneof" json:"keeps_partitions,omitempty"`
 	// 8 bytes that identify the Transact call that this transaction serves. A commit appends them to committed_requests of
 	// DescribedTransaction. Any other length: INVALID_REQUEST.
@@ -345,18 +347,18 @@ func (x *EndTransactionRequest) GetRequestDigest() []byte {
 	return nil
 }
 
-// It is decided, and by now mostly visible.
+// The outcome is decided, and is usually already visible to consumers.
 type EndTransactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For the next transaction.
+	// The producer id for the next transaction.
 	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// For the next transaction, whose sequences begin at 0; -1: call InitTransactions first.
+	// The producer epoch for the next transaction, whose sequence numbers start at 0. If -1, call InitTransactions first.
 	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// Absent on success. INVALID_TXN_STATE where the transaction has ended the other way, by its time-out for example;
-	// PRODUCER_FENCED where another producer has begun.
+	// Absent on success. INVALID_TXN_STATE if the transaction has already ended with the opposite outcome, for example by
+	// timing out. PRODUCER_FENCED if another producer has been initialized.
 	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	// False: partitions are still to be told. The next transaction asks for each of its own then: it uses neither
-	// direct_commits nor leader_commits.
+	// False if markers have yet to be written to some partitions. The next transaction must then add each of its
+	// partitions through the coordinator, and can use neither direct_commits nor leader_commits.
 	IsTold        *bool `protobuf:"varint,4,opt,name=is_told,json=isTold,proto3,oneof" json:"is_told,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -420,16 +422,16 @@ func (x *EndTransactionResponse) GetIsTold() bool {
 	return false
 }
 
-// Names the producer's open transaction.
+// Identifies the open transaction to prepare.
 type PrepareTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's transactional.id.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// The producer's.
+	// The producer's id.
 	ProducerId int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// The producer's.
+	// The producer's epoch.
 	ProducerEpoch int32 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// It has written batches with registers_partitions, of which the coordinator does not know.
+	// The producer has written batches with registers_partitions, which the coordinator does not know about.
 	HasWritten    *bool `protobuf:"varint,4,opt,name=has_written,json=hasWritten,proto3,oneof" json:"has_written,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -493,14 +495,14 @@ func (x *PrepareTransactionRequest) GetHasWritten() bool {
 	return false
 }
 
-// It waits for EndTransaction or CompleteTransaction.
+// The transaction is prepared and waits for EndTransaction or CompleteTransaction.
 type PrepareTransactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names the transaction to CompleteTransaction; Kafka's PreparedTxnState as text. Empty where nothing was written, and
-	// to be kept all the same.
+	// Identifies the transaction in CompleteTransaction; Kafka's PreparedTxnState as text. It is empty if nothing was
+	// written, and must be stored even then.
 	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
-	// Absent on success. INVALID_TXN_STATE where the transaction has been aborted, PRODUCER_FENCED where another producer
-	// has begun.
+	// Absent on success. INVALID_TXN_STATE if the transaction has been aborted. PRODUCER_FENCED if another producer has
+	// been initialized.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -550,12 +552,13 @@ func (x *PrepareTransactionResponse) GetError() *Error {
 	return nil
 }
 
-// Ends what an earlier process has prepared.
+// Completes a transaction that an earlier process prepared.
 type CompleteTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's transactional.id.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// Of the last transaction whose other half was committed, as PrepareTransaction or Transact gave it; empty: none was.
+	// The state that PrepareTransaction or Transact returned for the last transaction that was committed in the external
+	// system; empty if there is none.
 	State         string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -605,12 +608,12 @@ func (x *CompleteTransactionRequest) GetState() string {
 	return ""
 }
 
-// Nothing of the transactional id is open.
+// The transactional id no longer has an open transaction.
 type CompleteTransactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// True: what was open is committed. False: it is aborted. Absent: nothing was open.
+	// True if the open transaction was committed, false if it was aborted, and absent if none was open.
 	Committed *bool `protobuf:"varint,1,opt,name=committed,proto3,oneof" json:"committed,omitempty"`
-	// Absent on success. INVALID_REQUEST for a state that no coordinator gave.
+	// Absent on success. INVALID_REQUEST if `state` was not issued by a coordinator.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -660,22 +663,23 @@ func (x *CompleteTransactionResponse) GetError() *Error {
 	return nil
 }
 
-// A transaction, or on a stream a part of one.
+// A whole transaction or, on a stream, a part of one.
 type TransactRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Kafka's transactional.id: the same after each restart of one part of a service, and no other's. A stream fences
-	// the one before it with the same id, and aborts what that left open. In the first message; empty in later ones.
+	// Kafka's transactional.id: unique to one application instance and stable across its restarts. A new stream fences
+	// the previous stream with the same id and aborts its open transaction. Set it in the first message only.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// How long the transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. In the first message.
+	// How long the transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. Set it in the first
+	// message.
 	TransactionTimeoutMs int32 `protobuf:"varint,2,opt,name=transaction_timeout_ms,json=transactionTimeoutMs,proto3" json:"transaction_timeout_ms,omitempty"`
 	// Records to write.
 	Records []*TransactRecords `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// How far groups have read what the records were made of.
+	// Consumer group offsets to commit with the transaction, typically those of the input records.
 	Offsets []*TransactOffsets `protobuf:"bytes,4,rep,name=offsets,proto3" json:"offsets,omitempty"`
-	// Commit, once all of this and of the messages before is written. In the last message.
+	// Commit once this message and all earlier ones have been written. Set it in the last message.
 	Commit bool `protobuf:"varint,5,opt,name=commit,proto3" json:"commit,omitempty"`
-	// Instead of `commit`: everything is written and waits for CompleteTransaction. In the last message. Earlier releases
-	// pass over it, and commit: upgrade all nodes before you use it.
+	// Set instead of `commit`, in the last message, to write everything and wait for CompleteTransaction. Earlier
+	// releases ignore the field and commit: upgrade all nodes before you use it.
 	Prepare bool `protobuf:"varint,6,opt,name=prepare,proto3" json:"prepare,omitempty"`
 	// Makes the call safe to retry, at any node: if one of the last 64 calls that this transactional id committed had the
 	// same request id, nothing is written and the response has `duplicate`. Use a new id, such as a UUID, for each
@@ -685,8 +689,8 @@ type TransactRequest struct {
 	RequestId *string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
 	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
 	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-	// at least. TransactStream only.
+	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+	// 30,000 ms. TransactStream only.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -778,19 +782,20 @@ func (x *TransactRequest) GetHeartbeat() bool {
 	return false
 }
 
-// Records of one topic.
+// Records for one topic.
 type TransactRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0. Absent: by the key's hash as Kafka's default partitioner does (murmur2), else sticky.
+	// Partition number, starting at 0. If absent, records are partitioned by key hash, like Kafka's default partitioner
+	// (murmur2), with sticky partitioning for records without a key.
 	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
-	// In order.
+	// The records, in order.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// As in ConditionalAppend, judged with the first record; otherwise the transaction is aborted with APPEND_CONFLICT.
-	// Earlier releases pass over both fields: upgrade all nodes before you use them.
+	// As in ConditionalAppend, checked when the first record is appended. On a mismatch the transaction is aborted with
+	// APPEND_CONFLICT. Earlier releases ignore this field and `expected_keys`: upgrade all nodes before you use them.
 	ExpectedEndOffset *int64 `protobuf:"varint,4,opt,name=expected_end_offset,json=expectedEndOffset,proto3,oneof" json:"expected_end_offset,omitempty"`
-	// The same of keys.
+	// The expected last offsets of keys, checked like `expected_end_offset`.
 	ExpectedKeys  []*ExpectedKey `protobuf:"bytes,5,rep,name=expected_keys,json=expectedKeys,proto3" json:"expected_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -866,13 +871,13 @@ type TransactOffsets struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's group.id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// As `joined` of the member's Subscribe stream gave it; empty for a caller that is no member.
+	// From `joined` on the member's Subscribe stream; empty if the caller is not a member.
 	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// As `joined` or the last `assigned` gave it; -1 or absent for a caller that is no member.
+	// From `joined` or the last `assigned`; -1 or absent if the caller is not a member.
 	MemberEpoch *int32 `protobuf:"varint,3,opt,name=member_epoch,json=memberEpoch,proto3,oneof" json:"member_epoch,omitempty"`
-	// As `joined` gave it.
+	// From `joined`.
 	Incarnation int32 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// As `records` gave them: the group goes on there.
+	// The positions from `records`, at which the group will resume.
 	Positions     []*SubscribePosition `protobuf:"bytes,5,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -943,12 +948,12 @@ func (x *TransactOffsets) GetPositions() []*SubscribePosition {
 	return nil
 }
 
-// How it has ended.
+// The outcome of the transaction.
 type TransactResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The transaction is committed. False where it was to be prepared.
+	// True if the transaction is committed; false if it was prepared instead.
 	Committed bool `protobuf:"varint,1,opt,name=committed,proto3" json:"committed,omitempty"`
-	// Names the prepared transaction to CompleteTransaction, as in PrepareTransactionResponse.
+	// Identifies the prepared transaction in CompleteTransaction, as in PrepareTransactionResponse.
 	PreparedState string `protobuf:"bytes,2,opt,name=prepared_state,json=preparedState,proto3" json:"prepared_state,omitempty"`
 	// True if an earlier attempt of this call was committed, and this one committed nothing. Absent otherwise.
 	Duplicate *bool `protobuf:"varint,3,opt,name=duplicate,proto3,oneof" json:"duplicate,omitempty"`
@@ -1017,14 +1022,14 @@ func (x *TransactResponse) GetHeartbeat() bool {
 	return false
 }
 
-// Asks for transactional ids.
+// Requests a list of transactional ids.
 type ListTransactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only these states; empty: all.
+	// Filter by state; empty means all.
 	States []TransactionState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=barnabas.v1.TransactionState" json:"states,omitempty"`
-	// Only these producers; empty: all.
+	// Filter by producer id; empty means all.
 	ProducerIds []int64 `protobuf:"varint,2,rep,packed,name=producer_ids,json=producerIds,proto3" json:"producer_ids,omitempty"`
-	// Only transactions that have been open for at least this many milliseconds; 0: all.
+	// Return only transactions that have been open for at least this many milliseconds; 0 means all.
 	MinDurationMs int64 `protobuf:"varint,3,opt,name=min_duration_ms,json=minDurationMs,proto3" json:"min_duration_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1081,12 +1086,12 @@ func (x *ListTransactionsRequest) GetMinDurationMs() int64 {
 	return 0
 }
 
-// Transactional ids.
+// The matching transactional ids.
 type ListTransactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By transactional id.
+	// Sorted by transactional id.
 	Transactions []*ListedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
-	// Coordinators that could not be asked: what they have is missing.
+	// Errors from coordinators that could not be reached. Their transactions are missing from the list.
 	Errors        []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1136,16 +1141,16 @@ func (x *ListTransactionsResponse) GetErrors() []*Error {
 	return nil
 }
 
-// One of them.
+// A transactional id in a list.
 type ListedTransaction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's transactional.id.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// The producer that has it.
+	// The producer that currently holds the transactional id.
 	ProducerId int64 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// Where it stands.
+	// The transaction's state.
 	State TransactionState `protobuf:"varint,3,opt,name=state,proto3,enum=barnabas.v1.TransactionState" json:"state,omitempty"`
-	// Broker that coordinates it.
+	// Broker id of the coordinator.
 	CoordinatorId int32 `protobuf:"varint,4,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1209,10 +1214,10 @@ func (x *ListedTransaction) GetCoordinatorId() int32 {
 	return 0
 }
 
-// Asks for details.
+// Requests the details of transactional ids.
 type DescribeTransactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At least one.
+	// At least one transactional id.
 	TransactionalIds []string `protobuf:"bytes,1,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1255,10 +1260,10 @@ func (x *DescribeTransactionsRequest) GetTransactionalIds() []string {
 	return nil
 }
 
-// Details.
+// The details of each transactional id.
 type DescribeTransactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Transactions  []*DescribedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1301,32 +1306,34 @@ func (x *DescribeTransactionsResponse) GetTransactions() []*DescribedTransaction
 	return nil
 }
 
-// One transactional id.
+// The details of one transactional id.
 type DescribedTransaction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kafka's transactional.id.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// Where it stands.
+	// The transaction's state.
 	State TransactionState `protobuf:"varint,2,opt,name=state,proto3,enum=barnabas.v1.TransactionState" json:"state,omitempty"`
-	// The producer that has it.
+	// The producer that currently holds the transactional id.
 	ProducerId int64 `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// Its epoch.
+	// The producer's epoch.
 	ProducerEpoch int32 `protobuf:"varint,4,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// How long a transaction may stay open, in milliseconds.
+	// The transaction timeout, in milliseconds.
 	TimeoutMs int32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// When the open one began, in milliseconds since the Unix epoch; -1: none is open.
+	// When the open transaction started, in milliseconds since the Unix epoch; -1 if none is open.
 	StartedMs int64 `protobuf:"varint,6,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
-	// What it has written to, and where its producer may write without asking the coordinator.
+	// The partitions that the transaction has written to, and those that its producer may write to without contacting the
+	// coordinator.
 	Partitions []*TransactionPartition `protobuf:"bytes,7,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Groups in which it commits offsets.
+	// The groups for which the transaction commits offsets.
 	Groups []string `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Broker that coordinates it; -1 on failure.
+	// Broker id of the coordinator; -1 on failure.
 	CoordinatorId int32 `protobuf:"varint,9,opt,name=coordinator_id,json=coordinatorId,proto3" json:"coordinator_id,omitempty"`
-	// Absent on success. TRANSACTIONAL_ID_NOT_FOUND.
+	// Absent on success. TRANSACTIONAL_ID_NOT_FOUND for an unknown id.
 	Error *Error `protobuf:"bytes,10,opt,name=error,proto3" json:"error,omitempty"`
-	// The open transaction is prepared: no time-out ends it.
+	// The open transaction is prepared and cannot time out.
 	Prepared bool `protobuf:"varint,11,opt,name=prepared,proto3" json:"prepared,omitempty"`
-	// The epoch with which its producer began, as long as that one alone has ended its transactions; absent otherwise.
+	// The epoch at which the producer was initialized. Present only while every transaction since then was ended by that
+	// producer itself.
 	BeganEpoch *int32 `protobuf:"varint,12,opt,name=began_epoch,json=beganEpoch,proto3,oneof" json:"began_epoch,omitempty"`
 	// The request_digest of the last 64 commits that had one, concatenated, oldest first. Absent from earlier releases.
 	CommittedRequests []byte `protobuf:"bytes,13,opt,name=committed_requests,json=committedRequests,proto3,oneof" json:"committed_requests,omitempty"`
@@ -1458,9 +1465,9 @@ func (x *DescribedTransaction) GetCommittedRequests() []byte {
 // A partition.
 type TransactionPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Topic name; empty where the topic is gone.
+	// Topic name; empty if the topic has been deleted.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition     int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1510,10 +1517,10 @@ func (x *TransactionPartition) GetPartition() int32 {
 	return 0
 }
 
-// Asks for producers.
+// Requests the producer state of partitions.
 type DescribeProducersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At least one.
+	// At least one partition.
 	Partitions    []*TransactionPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1559,7 +1566,7 @@ func (x *DescribeProducersRequest) GetPartitions() []*TransactionPartition {
 // Producers by partition.
 type DescribeProducersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
+	// In request order.
 	Partitions    []*PartitionProducers `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1607,9 +1614,9 @@ type PartitionProducers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition, from 0.
+	// Partition number, starting at 0.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Those that the partition remembers (producer.id.expiration.ms).
+	// The producers for which the partition still has state (see producer.id.expiration.ms).
 	Producers []*ProducerDetails `protobuf:"bytes,3,rep,name=producers,proto3" json:"producers,omitempty"`
 	// Absent on success.
 	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
@@ -1675,18 +1682,18 @@ func (x *PartitionProducers) GetError() *Error {
 	return nil
 }
 
-// One producer.
+// The state of one producer in a partition.
 type ProducerDetails struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in batch headers.
+	// The producer id, as in batch headers.
 	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// As in batch headers.
+	// The producer epoch, as in batch headers.
 	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// Sequence of its last record; -1: not known.
+	// Sequence number of the producer's last record; -1 if unknown.
 	LastSequence int32 `protobuf:"varint,3,opt,name=last_sequence,json=lastSequence,proto3" json:"last_sequence,omitempty"`
-	// When it last wrote, in milliseconds since the Unix epoch.
+	// Time of the producer's last write, in milliseconds since the Unix epoch.
 	LastTimestampMs int64 `protobuf:"varint,4,opt,name=last_timestamp_ms,json=lastTimestampMs,proto3" json:"last_timestamp_ms,omitempty"`
-	// First offset of the transaction that it has open here; -1: none.
+	// First offset of the producer's open transaction in this partition; -1 if there is none.
 	TransactionStartOffset int64 `protobuf:"varint,5,opt,name=transaction_start_offset,json=transactionStartOffset,proto3" json:"transaction_start_offset,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -1757,14 +1764,14 @@ func (x *ProducerDetails) GetTransactionStartOffset() int64 {
 	return 0
 }
 
-// Names what to abort: a transactional id, or a producer in one partition.
+// Identifies the transaction to abort: by transactional id, or by partition and producer id.
 type AbortTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Kafka's transactional.id; empty with `partition`.
+	// Kafka's transactional.id; empty if `partition` is set.
 	TransactionalId string `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// Where a transaction hangs.
+	// The partition that has a hanging transaction.
 	Partition *TransactionPartition `protobuf:"bytes,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// With `partition`: whose.
+	// With `partition`: the producer of the hanging transaction.
 	ProducerId    int64 `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1821,10 +1828,10 @@ func (x *AbortTransactionRequest) GetProducerId() int64 {
 	return 0
 }
 
-// It is aborted.
+// The result of the abort.
 type AbortTransactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absent on success. INVALID_TXN_STATE where nothing is open; TRANSACTIONAL_ID_NOT_FOUND.
+	// Absent on success. INVALID_TXN_STATE if no transaction is open, or TRANSACTIONAL_ID_NOT_FOUND.
 	Error         *Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

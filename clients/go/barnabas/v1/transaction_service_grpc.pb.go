@@ -35,45 +35,47 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Transactions: records in several partitions, and offsets of groups, that become visible together or not at
-// all. The model is Kafka's (KIP-98, KIP-447, KIP-890). Gateways serve every call for every transactional id;
-// brokers serve those whose transactional ids they coordinate, and answer NOT_COORDINATOR for others. Needs the
-// feature transaction.version (UNSUPPORTED_VERSION without it). docs/protocols/transactions.md has the sequences.
+// Transactions atomically write records to several partitions and commit consumer group offsets. The model is Kafka's
+// (KIP-98, KIP-447, KIP-890). Gateways serve every call for every transactional id. Brokers serve the transactional ids
+// that they coordinate and return NOT_COORDINATOR for others. Requires the feature transaction.version
+// (UNSUPPORTED_VERSION otherwise). See docs/protocols/transactions.md for the message sequences.
 type TransactionServiceClient interface {
-	// Begins a producer under a transactional id: fences the one before it and ends what that one left open.
+	// Initializes a producer for a transactional id. Fences the previous producer and ends any transaction that it left
+	// open.
 	InitTransactions(ctx context.Context, in *InitTransactionsRequest, opts ...grpc.CallOption) (*InitTransactionsResponse, error)
-	// Commits or aborts the producer's transaction. May be sent again.
+	// Commits or aborts the producer's transaction. Safe to retry.
 	EndTransaction(ctx context.Context, in *EndTransactionRequest, opts ...grpc.CallOption) (*EndTransactionResponse, error)
-	// The first half of a commit in two phases, with a database for example (KIP-939): what the producer has written so far
-	// waits for its end, whatever dies and however long it takes. Between this call and the end the caller keeps `state`
-	// where its other half is decided. Needs transaction.two.phase.commit.enable at the brokers
-	// (TRANSACTIONAL_ID_AUTHORIZATION_FAILED) and level 3 of transaction.version.
+	// The first phase of a two-phase commit, for example with a database (KIP-939). The transaction then stays open until
+	// it is explicitly completed, regardless of crashes and timeouts. Before completing it, the caller stores `state` in
+	// the external system that decides the outcome. Requires transaction.two.phase.commit.enable on the brokers
+	// (TRANSACTIONAL_ID_AUTHORIZATION_FAILED otherwise) and transaction.version 3.
 	PrepareTransaction(ctx context.Context, in *PrepareTransactionRequest, opts ...grpc.CallOption) (*PrepareTransactionResponse, error)
-	// The second half, after a crash: commits what the transactional id has open if it is the transaction that `state`
-	// names, and aborts anything else. Call it before InitTransactions, which is refused while a prepared transaction is
-	// open. May be sent again.
+	// The second phase, used for recovery after a crash. Commits the transactional id's open transaction if it matches
+	// `state`, and aborts it otherwise. Call it before InitTransactions, which is rejected while a prepared transaction
+	// is open. Safe to retry.
 	CompleteTransaction(ctx context.Context, in *CompleteTransactionRequest, opts ...grpc.CallOption) (*CompleteTransactionResponse, error)
-	// A whole transaction in one message, for clients in any language: committed when this succeeds, whatever `commit`
-	// says, unless it is to be prepared. The unary twin of TransactStream. Safe to retry with a request_id.
+	// Runs a whole transaction in one message, for clients in any language. This is the unary form of TransactStream. If
+	// the call succeeds, the transaction is committed regardless of `commit`, unless `prepare` is set. Safe to retry with
+	// a request_id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Transact(ctx context.Context, in *TransactRequest, opts ...grpc.CallOption) (*TransactResponse, error)
-	// One transaction in one stream, for clients in any language: records, offsets, and `commit`. Everything
-	// becomes visible together, or nothing does: a stream that ends or breaks without `commit` is aborted. The call
-	// succeeds once the transaction is committed, and otherwise fails with what went wrong. If it breaks after `commit`
-	// was sent, send it again with the same request_id. Served by gateways and brokers for every
-	// transactional id.
+	// Runs one transaction on one stream, for clients in any language: send records and offsets, then `commit`. If the
+	// stream ends or breaks before `commit`, the transaction is aborted and none of it becomes visible. The call succeeds
+	// once the transaction is committed, and otherwise fails with the cause. If the stream breaks after `commit` was
+	// sent, retry with the same request_id. Gateways and brokers serve it for every transactional id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	TransactStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TransactRequest, TransactResponse], error)
-	// Transactional ids and where they stand. A broker lists those that it coordinates, a gateway all.
+	// Lists transactional ids and their states. A broker lists those that it coordinates; a gateway lists all.
 	ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error)
-	// What transactions have written to.
+	// Describes transactions, including the partitions that they have written to.
 	DescribeTransactions(ctx context.Context, in *DescribeTransactionsRequest, opts ...grpc.CallOption) (*DescribeTransactionsResponse, error)
-	// Producers that partitions remember, and what they have open. Brokers answer for partitions they lead.
+	// Describes the producer state of partitions, including open transactions. A broker answers for the partitions that
+	// it leads.
 	DescribeProducers(ctx context.Context, in *DescribeProducersRequest, opts ...grpc.CallOption) (*DescribeProducersResponse, error)
-	// Aborts a transaction in place of its producer, which is fenced; or ends what one partition has open of a
-	// transaction that no coordinator knows any more.
+	// Aborts a transaction on behalf of its producer and fences the producer. Alternatively, aborts a hanging
+	// transaction, one that no coordinator knows any more, in a single partition.
 	AbortTransaction(ctx context.Context, in *AbortTransactionRequest, opts ...grpc.CallOption) (*AbortTransactionResponse, error)
 }
 
@@ -192,45 +194,47 @@ func (c *transactionServiceClient) AbortTransaction(ctx context.Context, in *Abo
 // All implementations must embed UnimplementedTransactionServiceServer
 // for forward compatibility.
 //
-// Transactions: records in several partitions, and offsets of groups, that become visible together or not at
-// all. The model is Kafka's (KIP-98, KIP-447, KIP-890). Gateways serve every call for every transactional id;
-// brokers serve those whose transactional ids they coordinate, and answer NOT_COORDINATOR for others. Needs the
-// feature transaction.version (UNSUPPORTED_VERSION without it). docs/protocols/transactions.md has the sequences.
+// Transactions atomically write records to several partitions and commit consumer group offsets. The model is Kafka's
+// (KIP-98, KIP-447, KIP-890). Gateways serve every call for every transactional id. Brokers serve the transactional ids
+// that they coordinate and return NOT_COORDINATOR for others. Requires the feature transaction.version
+// (UNSUPPORTED_VERSION otherwise). See docs/protocols/transactions.md for the message sequences.
 type TransactionServiceServer interface {
-	// Begins a producer under a transactional id: fences the one before it and ends what that one left open.
+	// Initializes a producer for a transactional id. Fences the previous producer and ends any transaction that it left
+	// open.
 	InitTransactions(context.Context, *InitTransactionsRequest) (*InitTransactionsResponse, error)
-	// Commits or aborts the producer's transaction. May be sent again.
+	// Commits or aborts the producer's transaction. Safe to retry.
 	EndTransaction(context.Context, *EndTransactionRequest) (*EndTransactionResponse, error)
-	// The first half of a commit in two phases, with a database for example (KIP-939): what the producer has written so far
-	// waits for its end, whatever dies and however long it takes. Between this call and the end the caller keeps `state`
-	// where its other half is decided. Needs transaction.two.phase.commit.enable at the brokers
-	// (TRANSACTIONAL_ID_AUTHORIZATION_FAILED) and level 3 of transaction.version.
+	// The first phase of a two-phase commit, for example with a database (KIP-939). The transaction then stays open until
+	// it is explicitly completed, regardless of crashes and timeouts. Before completing it, the caller stores `state` in
+	// the external system that decides the outcome. Requires transaction.two.phase.commit.enable on the brokers
+	// (TRANSACTIONAL_ID_AUTHORIZATION_FAILED otherwise) and transaction.version 3.
 	PrepareTransaction(context.Context, *PrepareTransactionRequest) (*PrepareTransactionResponse, error)
-	// The second half, after a crash: commits what the transactional id has open if it is the transaction that `state`
-	// names, and aborts anything else. Call it before InitTransactions, which is refused while a prepared transaction is
-	// open. May be sent again.
+	// The second phase, used for recovery after a crash. Commits the transactional id's open transaction if it matches
+	// `state`, and aborts it otherwise. Call it before InitTransactions, which is rejected while a prepared transaction
+	// is open. Safe to retry.
 	CompleteTransaction(context.Context, *CompleteTransactionRequest) (*CompleteTransactionResponse, error)
-	// A whole transaction in one message, for clients in any language: committed when this succeeds, whatever `commit`
-	// says, unless it is to be prepared. The unary twin of TransactStream. Safe to retry with a request_id.
+	// Runs a whole transaction in one message, for clients in any language. This is the unary form of TransactStream. If
+	// the call succeeds, the transaction is committed regardless of `commit`, unless `prepare` is set. Safe to retry with
+	// a request_id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Transact(context.Context, *TransactRequest) (*TransactResponse, error)
-	// One transaction in one stream, for clients in any language: records, offsets, and `commit`. Everything
-	// becomes visible together, or nothing does: a stream that ends or breaks without `commit` is aborted. The call
-	// succeeds once the transaction is committed, and otherwise fails with what went wrong. If it breaks after `commit`
-	// was sent, send it again with the same request_id. Served by gateways and brokers for every
-	// transactional id.
+	// Runs one transaction on one stream, for clients in any language: send records and offsets, then `commit`. If the
+	// stream ends or breaks before `commit`, the transaction is aborted and none of it becomes visible. The call succeeds
+	// once the transaction is committed, and otherwise fails with the cause. If the stream breaks after `commit` was
+	// sent, retry with the same request_id. Gateways and brokers serve it for every transactional id.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	TransactStream(grpc.BidiStreamingServer[TransactRequest, TransactResponse]) error
-	// Transactional ids and where they stand. A broker lists those that it coordinates, a gateway all.
+	// Lists transactional ids and their states. A broker lists those that it coordinates; a gateway lists all.
 	ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error)
-	// What transactions have written to.
+	// Describes transactions, including the partitions that they have written to.
 	DescribeTransactions(context.Context, *DescribeTransactionsRequest) (*DescribeTransactionsResponse, error)
-	// Producers that partitions remember, and what they have open. Brokers answer for partitions they lead.
+	// Describes the producer state of partitions, including open transactions. A broker answers for the partitions that
+	// it leads.
 	DescribeProducers(context.Context, *DescribeProducersRequest) (*DescribeProducersResponse, error)
-	// Aborts a transaction in place of its producer, which is fenced; or ends what one partition has open of a
-	// transaction that no coordinator knows any more.
+	// Aborts a transaction on behalf of its producer and fences the producer. Alternatively, aborts a hanging
+	// transaction, one that no coordinator knows any more, in a single partition.
 	AbortTransaction(context.Context, *AbortTransactionRequest) (*AbortTransactionResponse, error)
 	mustEmbedUnimplementedTransactionServiceServer()
 }

@@ -33,7 +33,11 @@ function aboutResources(command: Command): Command {
 
 function aboutRules(command: Command): Command {
   return aboutResources(command)
-    .requiredOption('--principal <principal>', 'the principal: User:name, User:* for everyone, or Tenant:name', gatherPrincipals)
+    .requiredOption(
+      '--principal <principal>',
+      'the principal: User:name, User:* for everyone, or Tenant:name',
+      gatherPrincipals,
+    )
     .option('--operation <names>', 'comma-separated operations: read, write, create, …, or all', gather)
     .addOption(
       new Option(
@@ -53,9 +57,7 @@ function aboutRules(command: Command): Command {
 export function addAclsCommands(program: Command, run: Run): void {
   const acls = program.command('acls').description('manage access control lists (ACLs)');
   aboutResources(acls.command('list'))
-    .description(
-      'list all ACLs, or those that match a topic, group or transactional id by name or prefix',
-    )
+    .description('list all ACLs, or those that match a topic, group or transactional id by name or prefix')
     .option('--principal <principal>', 'only ACLs of this principal, such as User:name', gatherPrincipals)
     .action(run(async () => (await actions()).list));
   aboutRules(acls.command('add'))
@@ -64,7 +66,10 @@ export function addAclsCommands(program: Command, run: Run): void {
   aboutRules(acls.command('remove'))
     .description('remove ACLs that were added with the same options')
     .addOption(
-      new Option('--all', 'all ACLs of the principal; with --topic or another resource, only those with exactly that name')
+      new Option(
+        '--all',
+        'all ACLs of the principal; with --topic or another resource, only those with exactly that name',
+      )
         .default(false)
         .conflicts(['operation', 'producer', 'consumer']),
     )

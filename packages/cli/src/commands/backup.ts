@@ -11,11 +11,12 @@ export function addBackupCommands(program: Command, run: Run): void {
     .description('back up a running cluster to a directory, or restore it to a new cluster');
   backup
     .command('create <directory>')
-    .description(
-      'back up topics, configuration, group offsets, users and ACLs; updates an existing backup',
-    )
+    .description('back up topics, configuration, group offsets, users and ACLs; updates an existing backup')
     .option('--no-users', 'exclude users')
-    .option('--node-config <file>', 'gateway configuration for reaching the controllers, which hold the password hashes')
+    .option(
+      '--node-config <file>',
+      'gateway configuration for reaching the controllers, which hold the password hashes',
+    )
     .addOption(encryptionKeys())
     .action(run(async () => (await actions()).create));
   backup

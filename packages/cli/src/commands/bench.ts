@@ -23,7 +23,10 @@ export function addBenchCommands(program: Command, run: Run): void {
       'with --payload-file: the value separator; supports \\t and \\xHH (default: \\n)',
     )
     .addOption(
-      new Option('--payload-monotonic', "use each record's sequence number as its value").conflicts(['recordSize', 'payloadFile']),
+      new Option('--payload-monotonic', "use each record's sequence number as its value").conflicts([
+        'recordSize',
+        'payloadFile',
+      ]),
     )
     .option('--partitions <n>', 'number of partitions if the topic is created', wholeNumber(1), 1)
     .option('--rate <n>', 'maximum records per second (default: no limit)', wholeNumber(1))
@@ -42,8 +45,14 @@ export function addBenchCommands(program: Command, run: Run): void {
     .description('measure consumer throughput')
     .option('-t, --topic <name>', 'the topic', 'barnabas-bench')
     .option('-n, --records <n>', 'number of records (default: all existing records)', wholeNumber(1))
-    .addOption(new Option('-g, --group <id>', 'consume as a member of this group and commit offsets').argParser(groupName))
-    .option('--timeout-ms <ms>', 'with --group: exit if no record arrives for this long (default: 10000)', wholeNumber(1))
+    .addOption(
+      new Option('-g, --group <id>', 'consume as a member of this group and commit offsets').argParser(groupName),
+    )
+    .option(
+      '--timeout-ms <ms>',
+      'with --group: exit if no record arrives for this long (default: 10000)',
+      wholeNumber(1),
+    )
     .option('--reporting-interval-ms <ms>', 'interval between progress reports on standard error', wholeNumber(1))
     .option('--print-metrics', "print the consumer's own metrics at the end")
     .action(run(async () => (await actions()).benchConsume));

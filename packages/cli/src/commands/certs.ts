@@ -9,8 +9,16 @@ export function addCertsCommands(program: Command, run: Run): void {
     .command('dev')
     .description('create a CA and node and client certificates as PEM files')
     .option('-d, --directory <directory>', 'output directory', './certs')
-    .option('--host <name>', 'a host name or address of the nodes; may be repeated (default: localhost, 127.0.0.1, ::1)', gather)
-    .option('--client <name>', 'name of a client to create a certificate for; may be repeated (default: client)', gather)
+    .option(
+      '--host <name>',
+      'a host name or address of the nodes; may be repeated (default: localhost, 127.0.0.1, ::1)',
+      gather,
+    )
+    .option(
+      '--client <name>',
+      'name of a client to create a certificate for; may be repeated (default: client)',
+      gather,
+    )
     .option('--days <n>', 'validity period in days', wholeNumber(1, 3650), 365)
     .action(run(async () => (await import('../actions/certs.js')).dev));
 }

@@ -33,7 +33,11 @@ const ENTITY_TYPES = ['topics', 'brokers', 'broker-loggers', 'groups', 'users', 
 function withEntity(command: Command): Command {
   command
     .option('-t, --topic <name>', 'configuration of this topic')
-    .addOption(new Option('--broker <id>', 'configuration of this broker').argParser(wholeNumber(0, 2 ** 31 - 1)).conflicts('topic'))
+    .addOption(
+      new Option('--broker <id>', 'configuration of this broker')
+        .argParser(wholeNumber(0, 2 ** 31 - 1))
+        .conflicts('topic'),
+    )
     .option('--group <id>', 'configuration of this group')
     .option('--user <name>', 'quotas of this user')
     .option('--client <id>', 'quotas of this client id; with --user, of that user and client id')

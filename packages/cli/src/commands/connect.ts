@@ -12,10 +12,16 @@ export function addConnectCommands(program: Command, run: Run): void {
     .description('run Connect workers and manage connectors, which move data into and out of topics');
   const start = connect
     .command('start')
-    .description('run a worker; without --standalone it shares connectors with other workers that have the same group.id')
+    .description(
+      'run a worker; without --standalone it shares connectors with other workers that have the same group.id',
+    )
     .argument('[connector...]', 'configuration files of connectors to create: properties, YAML or JSON')
     .option('-c, --config <file>', 'worker configuration, like Kafka Connect’s connect-distributed.properties')
-    .option('-s, --set <key=value>', 'a worker configuration key, such as listeners=http://127.0.0.1:8083; may be repeated', keyValue)
+    .option(
+      '-s, --set <key=value>',
+      'a worker configuration key, such as listeners=http://127.0.0.1:8083; may be repeated',
+      keyValue,
+    )
     .option('--standalone', 'run connectors in this process only')
     .option('--plugin <place>', 'a package, directory of packages or module with connectors; may be repeated', gather)
     .option('--http <host:port>', 'address for probes and metrics, served without authentication')

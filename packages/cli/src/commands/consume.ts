@@ -29,13 +29,12 @@ export function addConsumeCommand(program: Command, run: Run): void {
         .argParser(wholeNumber(1, 1_000_000))
         .conflicts(['fromBeginning', 'offset', 'since']),
     )
-    .option(
-      '-p, --partition <list>',
-      'comma-separated partitions to read (default: all)',
-      repeatable(partitionList),
-    )
+    .option('-p, --partition <list>', 'comma-separated partitions to read (default: all)', repeatable(partitionList))
     .addOption(
-      new Option('-g, --group <id>', 'consume as a member of this group: resume from its offsets and commit printed records')
+      new Option(
+        '-g, --group <id>',
+        'consume as a member of this group: resume from its offsets and commit printed records',
+      )
         .argParser(groupName)
         .conflicts(['partition', 'offset', 'since', 'last', 'exitAtEnd']),
     )

@@ -5,9 +5,7 @@ import type { Run } from './run.js';
 export function addDoctorCommand(program: Command, run: Run): void {
   program
     .command('doctor')
-    .description(
-      'diagnose the cluster, its configuration, connectivity and this machine, and suggest fixes',
-    )
+    .description('diagnose the cluster, its configuration, connectivity and this machine, and suggest fixes')
     .option('-d, --data-dir <directory>', 'data directory of a local node, to check its disk', './data')
     .action(run(async () => (await import('../actions/doctor.js')).doctor));
 }

@@ -7,15 +7,14 @@ export function addLogCommands(program: Command, run: Run): void {
   const log = program.command('log').description("inspect a node's logs on disk");
   log
     .command('dump')
-    .description(
-      'print the batches of a partition log or metadata log and verify every CRC; no node may have it open',
-    )
+    .description('print the batches of a partition log or metadata log and verify every CRC; no node may have it open')
     .argument('<directory>', "a partition's directory, or DATA-DIR/controller")
+    .option('--records', "also print each batch's records, as JSON for internal topics and the metadata log")
     .option(
-      '--records',
-      "also print each batch's records, as JSON for internal topics and the metadata log",
+      '--offset <n>',
+      'print a partition’s batches from this offset; all batches are still verified',
+      wholeNumber(0),
     )
-    .option('--offset <n>', 'print a partition’s batches from this offset; all batches are still verified', wholeNumber(0))
     .option('-n, --max-batches <n>', 'maximum number of batches to print', wholeNumber(1))
     .addOption(encryptionKeys())
     .action(run(async () => (await import('../actions/log-dump.js')).dump));

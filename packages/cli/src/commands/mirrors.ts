@@ -6,9 +6,7 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/mirrors.js');
 
 export function addMirrorsCommands(program: Command, run: Run): void {
-  const mirrors = program
-    .command('mirrors')
-    .description('mirror topics from another cluster, preserving offsets');
+  const mirrors = program.command('mirrors').description('mirror topics from another cluster, preserving offsets');
   takesBoth(mirrors.command('create <link>'), 'set')
     .description('create a link and start mirroring another cluster')
     .requiredOption('--source <addresses>', 'comma-separated host:port addresses of the source cluster')

@@ -13,13 +13,27 @@ export function addOperatorCommand(program: Command, run: Run): void {
     .option('-n, --namespace <name>', "namespace of the resources (default: the pod's)")
     .option('-l, --selector <labels>', 'only resources with these labels, such as cluster=shop', '')
     .option('--lease <name>', 'name of the Lease used for leader election among operators', 'barnabas-operator')
-    .option('--interval-ms <ms>', 'interval at which each object is reconciled again', wholeNumber(1_000, 86_400_000), 60_000)
-    .option('--client-bootstrap <host:port>', "bootstrap address given to users' clients (default: --bootstrap); may be repeated", gather)
+    .option(
+      '--interval-ms <ms>',
+      'interval at which each object is reconciled again',
+      wholeNumber(1_000, 86_400_000),
+      60_000,
+    )
+    .option(
+      '--client-bootstrap <host:port>',
+      "bootstrap address given to users' clients (default: --bootstrap); may be repeated",
+      gather,
+    )
     .option(
       '--clients-ca <secret>',
       'issue user certificates signed by the CA in this Secret, which is created if missing',
     )
-    .option('--certificate-days <n>', 'certificate validity in days; renewed after two thirds of it', wholeNumber(1, 3650), 365)
+    .option(
+      '--certificate-days <n>',
+      'certificate validity in days; renewed after two thirds of it',
+      wholeNumber(1, 3650),
+      365,
+    )
     .addOption(connectUrl())
     .option('--http <host:port>', 'address for probes and metrics')
     .option('--kubernetes-url <url>', "the API server (default: the pod's)")

@@ -11,13 +11,23 @@ export function addProducerOptions(command: Command): Command {
   return command
     .option('--acks <all|1|0>', 'acknowledgements to wait for', acks, 'all' as const)
     .addOption(
-      new Option('--compression <type>', 'compression codec for batches').choices([...COMPRESSION_CHOICES]).default('none'),
+      new Option('--compression <type>', 'compression codec for batches')
+        .choices([...COMPRESSION_CHOICES])
+        .default('none'),
     )
     .option('--linger-ms <ms>', 'how long to wait for more records to fill a batch (default: 5)', wholeNumber(0))
     .option('--batch-size <bytes>', 'size at which a batch is sent', wholeNumber(1), 65_536)
     .option('--max-request-size <bytes>', 'maximum size of a record or request', wholeNumber(1), 1_048_576)
-    .option('--buffer-memory <bytes>', 'memory for records that are not yet sent or acknowledged', wholeNumber(1), 33_554_432)
-    .option('--no-idempotence', 'disable idempotence: brokers keep no producer state, and retries may write duplicates');
+    .option(
+      '--buffer-memory <bytes>',
+      'memory for records that are not yet sent or acknowledged',
+      wholeNumber(1),
+      33_554_432,
+    )
+    .option(
+      '--no-idempotence',
+      'disable idempotence: brokers keep no producer state, and retries may write duplicates',
+    );
 }
 
 export function addProduceCommand(program: Command, run: Run): void {
@@ -55,17 +65,27 @@ export function addProduceCommand(program: Command, run: Run): void {
       "CSV: columns that are never converted to numbers; '*' is all",
       repeatable(columnNames),
     )
-    .option('--null-marker <text>', 'treat a key, value or header equal to this text as null; a null value is a tombstone')
+    .option(
+      '--null-marker <text>',
+      'treat a key, value or header equal to this text as null; a null value is a tombstone',
+    )
     .option('-H, --header <key=value>', 'add a header to every record; may be repeated', gatherHeaders)
     .option(
       '--expect-last-offset <n>',
       'append all lines atomically if this is the last offset of the first line’s key; -1 if the key must be new',
       wholeNumber(-1),
     )
-    .option('--expect-end-offset <n>', "append all lines atomically if this is the partition's end offset", wholeNumber(0))
+    .option(
+      '--expect-end-offset <n>',
+      "append all lines atomically if this is the partition's end offset",
+      wholeNumber(0),
+    )
     .option('--value-schema <subject>', 'encode JSON values with the latest schema of this subject')
     .option('--key-schema <subject>', 'encode JSON keys with the latest schema of this subject')
-    .option('--message <name>', 'message type of the values, if the Protobuf schema has several (default: the first one)')
+    .option(
+      '--message <name>',
+      'message type of the values, if the Protobuf schema has several (default: the first one)',
+    )
     .option('--repartition', 'choose partitions by key, ignoring partitions in the input')
     .option(
       '--encoding <name>',

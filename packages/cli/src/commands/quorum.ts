@@ -19,7 +19,10 @@ export function addQuorumCommands(program: Command, run: Run): void {
       .description('promote an observer controller to a voter')
       .argument('<controller>', 'the node id', nodeId)
       .option('--directory-id <id>', 'the directory id (default: that of the observer with this node id)')
-      .option('--address <host:port>', 'the address at which other controllers reach it (default: its advertised address)'),
+      .option(
+        '--address <host:port>',
+        'the address at which other controllers reach it (default: its advertised address)',
+      ),
   ).action(run(async () => (await actions()).addVoter));
   timed(
     quorum
@@ -37,7 +40,10 @@ export function addQuorumCommands(program: Command, run: Run): void {
   quorum
     .command('shell')
     .description('browse the metadata of a stopped controller: ls, cd, cat, tree, find')
-    .argument('[command...]', 'a command, such as cat /image/topics/byName/clicks; if omitted, commands are read from standard input')
+    .argument(
+      '[command...]',
+      'a command, such as cat /image/topics/byName/clicks; if omitted, commands are read from standard input',
+    )
     .option('-d, --directory <directory>', "the controller's data directory", './data')
     .addOption(encryptionKeys())
     .addHelpText('after', SHELL_HELP)

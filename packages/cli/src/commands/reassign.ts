@@ -16,19 +16,11 @@ export function addReassignCommands(program: Command, run: Run): void {
       'comma-separated ids of the target brokers (default: all that are not decommissioned)',
       repeatable(brokerIds),
     )
-    .option(
-      '-r, --replication-factor <n>',
-      'replicas per partition (default: unchanged)',
-      wholeNumber(1, 32_767),
-    )
+    .option('-r, --replication-factor <n>', 'replicas per partition (default: unchanged)', wholeNumber(1, 32_767))
     .option('--backup <file>', 'also write the current assignment as a rollback plan')
     .action(run(async () => (await actions()).generate));
   planned(reassign.command('execute').description('start the reassignments in a plan'))
-    .option(
-      '--throttle <bytes>',
-      'replication limit per broker in bytes per second; verify removes it',
-      wholeNumber(1),
-    )
+    .option('--throttle <bytes>', 'replication limit per broker in bytes per second; verify removes it', wholeNumber(1))
     .option('--additional', 'run even if other reassignments are in progress; with the same plan, change its throttle')
     .option('--forbid-replication-factor-change', 'reject a plan that changes the number of replicas')
     .action(run(async () => (await actions()).execute));

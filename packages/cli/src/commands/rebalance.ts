@@ -11,7 +11,12 @@ export function addRebalanceCommand(program: Command, run: Run): void {
     .option('--plan <file>', 'write a plan for "barnabas reassign execute" instead of moving anything')
     .option('--tolerance <percent>', 'allowed deviation of a broker from the mean', wholeNumber(1, 100), 10)
     .option('--max-bytes <bytes>', 'maximum bytes to copy', wholeNumber(0))
-    .option('--measure-ms <ms>', 'how long to measure write rates; 0 balances by size and count only', wholeNumber(0), 10_000)
+    .option(
+      '--measure-ms <ms>',
+      'how long to measure write rates; 0 balances by size and count only',
+      wholeNumber(0),
+      10_000,
+    )
     .option('--throttle <bytes>', 'replication limit per broker in bytes per second', wholeNumber(1))
     .option('--at-once <n>', 'number of partitions to move concurrently', wholeNumber(1), 10)
     .option('--every-ms <ms>', 'keep running, and rebalance again after each pause of this length', wholeNumber(1000))

@@ -7,9 +7,7 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/schemas.js');
 
 export function addSchemasCommands(program: Command, run: Run): void {
-  const schemas = program
-    .command('schemas')
-    .description('manage record schemas in the schema registry');
+  const schemas = program.command('schemas').description('manage record schemas in the schema registry');
   const withSchema = (command: Command): Command =>
     command
       .argument('<subject>', 'TOPIC-value or TOPIC-key; other names are allowed')

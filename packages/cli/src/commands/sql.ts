@@ -6,8 +6,13 @@ import type { Run } from './run.js';
 export function addSqlCommand(program: Command, run: Run): void {
   program
     .command('sql')
-    .description('query topics with SQL and maintain streams and tables; without a statement, start an interactive shell')
-    .argument('[statement...]', "such as 'SELECT page, count(*) FROM clicks GROUP BY page'; end each of several statements with ;")
+    .description(
+      'query topics with SQL and maintain streams and tables; without a statement, start an interactive shell',
+    )
+    .argument(
+      '[statement...]',
+      "such as 'SELECT page, count(*) FROM clicks GROUP BY page'; end each of several statements with ;",
+    )
     .option('-f, --file <file>', 'run the statements in a file; - is standard input')
     .addOption(
       new Option('--format <format>', 'output format (default: table)').choices(['table', 'csv', 'tsv', 'json']),

@@ -34,19 +34,16 @@ export function addStartCommand(program: Command, run: Run): void {
     .option('--cluster-id <id>', 'the cluster this node belongs to (default: generated on first start)')
     .option('--set <key=value>', 'any configuration key; may be repeated', gather)
     .addOption(
-      new Option('--log-level <level>', 'minimum level logged to standard error (default: info, or warn on a terminal)').choices([
-        'debug',
-        'info',
-        'warn',
-        'error',
-        'silent',
-      ]),
+      new Option(
+        '--log-level <level>',
+        'minimum level logged to standard error (default: info, or warn on a terminal)',
+      ).choices(['debug', 'info', 'warn', 'error', 'silent']),
     )
     .option('--grace-ms <ms>', 'time allowed for a graceful shutdown', wholeNumber(0), 30_000)
     .option(
       '--drain-ms <ms>',
       'part of the grace period in which the node keeps serving but reports not ready, so that load balancers ' +
-      'remove it',
+        'remove it',
       wholeNumber(0),
       0,
     )

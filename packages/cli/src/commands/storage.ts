@@ -12,11 +12,7 @@ export function addStorageCommands(program: Command, run: Run): void {
   storage
     .command('format')
     .description('format a directory with a cluster id and, for a controller, the initial voters')
-    .requiredOption(
-      '--cluster-id <id>',
-      'the cluster id; generate a new one with "barnabas storage random-uuid"',
-      uuid,
-    )
+    .requiredOption('--cluster-id <id>', 'the cluster id; generate a new one with "barnabas storage random-uuid"', uuid)
     .option('--role <role>', 'controller or broker; may be repeated (default: controller)', gather)
     .option('-c, --config <file>', 'YAML configuration file; environment variables and flags override it')
     .option('-d, --data-dir <directory>', 'the data directory', DATA_DIR)

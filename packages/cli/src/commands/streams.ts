@@ -7,9 +7,7 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/streams.js');
 
 export function addStreamsCommands(program: Command, run: Run): void {
-  const streams = program
-    .command('streams')
-    .description('inspect and reset @barnabas/streams applications');
+  const streams = program.command('streams').description('inspect and reset @barnabas/streams applications');
   streams
     .command('describe')
     .description('show the input topics, internal topics and lag of an application')

@@ -6,16 +6,14 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/tenants.js');
 
 export function addTenantsCommands(program: Command, run: Run): void {
-  const tenants = program.command('tenants').description('manage tenants: teams that share the cluster, each with its own name prefix');
+  const tenants = program
+    .command('tenants')
+    .description('manage tenants: teams that share the cluster, each with its own name prefix');
   const withLimits = (command: Command): Command =>
     takesBoth(command, 'set')
       .option('--max-topics <n>', 'maximum number of topics', wholeNumber(0))
       .option('--max-partitions <n>', 'maximum total number of partitions', wholeNumber(0))
-      .option(
-        '--max-stored-bytes <n>',
-        'maximum total bytes stored, not counting replicas',
-        wholeNumber(0),
-      )
+      .option('--max-stored-bytes <n>', 'maximum total bytes stored, not counting replicas', wholeNumber(0))
       .option(
         '--set <key=value>',
         "a quota shared by the tenant's users, such as producer_byte_rate; may be repeated",
@@ -24,7 +22,9 @@ export function addTenantsCommands(program: Command, run: Run): void {
   withLimits(
     tenants
       .command('create <name>')
-      .description('create a tenant, whose users have full access to topics, groups and transactional ids with its prefix')
+      .description(
+        'create a tenant, whose users have full access to topics, groups and transactional ids with its prefix',
+      )
       .option('--prefix <text>', 'the name prefix (default: the tenant name and a dot)')
       .option('--user <name>', 'a user of the tenant; may be repeated', gather),
   ).action(run(async () => (await actions()).create));

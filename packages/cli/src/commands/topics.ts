@@ -61,10 +61,7 @@ export function addTopicsCommands(program: Command, run: Run): void {
     .option('--topic-id <id>', 'the topic with this id, as it appears in logs and directory names', uuid)
     .option('--with-overrides', 'show only topics with configuration overrides, and list the overrides')
     .option('--under-replicated', 'only partitions with an out-of-sync replica')
-    .option(
-      '--unavailable',
-      'only partitions that cannot be written to: no leader, or a failed or full disk',
-    )
+    .option('--unavailable', 'only partitions that cannot be written to: no leader, or a failed or full disk')
     .option('--under-min-isr', 'only partitions with fewer in-sync replicas than min.insync.replicas')
     .option('--at-min-isr', 'only partitions with exactly min.insync.replicas in-sync replicas')
     .addHelpText(
@@ -76,7 +73,9 @@ did not respond.`,
     .action(run(async () => (await import('../actions/topics-describe.js')).describeTopics));
   topics
     .command('offsets')
-    .description('print TOPIC:PARTITION:OFFSET for each partition: the latest offset, the earliest, or the offset at a time')
+    .description(
+      'print TOPIC:PARTITION:OFFSET for each partition: the latest offset, the earliest, or the offset at a time',
+    )
     .argument(
       '[topic...]',
       "topics, or partitions of a topic: clicks:0,2; 'orders.*' is a pattern (default: all topics)",
@@ -154,15 +153,19 @@ not included.`,
     .argument('[topic...]', 'topics, or partitions of a topic: clicks:0,2')
     .option('--before-offset <n>', 'delete records before this offset in one partition', wholeNumber(0))
     .addOption(
-      new Option('--before <time>', 'delete records before the first one at or after this time; times as for consume --since')
+      new Option(
+        '--before <time>',
+        'delete records before the first one at or after this time; times as for consume --since',
+      )
         .argParser(momentFlag)
         .conflicts('beforeOffset'),
     )
     .addOption(new Option('--all', 'delete all existing records').conflicts(['beforeOffset', 'before']))
     .addOption(
-      new Option('--from-file <file>', 'a file in the format of kafka-delete-records; - reads standard input').conflicts([
-        ...['beforeOffset', 'before', 'all'],
-      ]),
+      new Option(
+        '--from-file <file>',
+        'a file in the format of kafka-delete-records; - reads standard input',
+      ).conflicts([...['beforeOffset', 'before', 'all']]),
     )
     .option('--dry-run', 'show what would be deleted without deleting it')
     .addOption(yes())

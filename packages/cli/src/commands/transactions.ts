@@ -15,7 +15,9 @@ function wholePattern(text: string): RegExp {
 const actions = () => import('../actions/transactions.js');
 
 export function addTransactionsCommands(program: Command, run: Run): void {
-  const transactions = program.command('transactions').description('inspect transactions, and find and abort hanging ones');
+  const transactions = program
+    .command('transactions')
+    .description('inspect transactions, and find and abort hanging ones');
   transactions
     .command('list')
     .description('list transactional ids and their state')
@@ -24,7 +26,11 @@ export function addTransactionsCommands(program: Command, run: Run): void {
       'only these comma-separated states: Empty, Ongoing, PrepareCommit, CompleteAbort …',
       gather,
     )
-    .option('--id-pattern <pattern>', "only transactional ids that fully match this pattern: 'billing-.*'", wholePattern)
+    .option(
+      '--id-pattern <pattern>',
+      "only transactional ids that fully match this pattern: 'billing-.*'",
+      wholePattern,
+    )
     .option('--min-duration-ms <ms>', 'only transactions open for at least this long', wholeNumber(1))
     .action(run(async () => (await actions()).listTransactions));
   transactions

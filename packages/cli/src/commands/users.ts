@@ -8,7 +8,9 @@ const actions = () => import('../actions/users.js');
 const MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512'];
 
 export function addUsersCommands(program: Command, run: Run): void {
-  const users = program.command('users').description('manage users that authenticate with a password (SCRAM and PLAIN)');
+  const users = program
+    .command('users')
+    .description('manage users that authenticate with a password (SCRAM and PLAIN)');
   users
     .command('list')
     .description('list users and the mechanisms they have credentials for')

@@ -17,7 +17,11 @@ export function addVerifiableCommands(program: Command, run: Run): void {
     .option('--acks <all|1|0>', 'acknowledgements to wait for', acks, 'all')
     .option('--repeating-keys <n>', 'cycle through the keys 0 to n - 1 (default: no keys)', wholeNumber(1))
     .option('--value-prefix <n>', 'values are n.0, n.1, …', wholeNumber(0))
-    .option('--message-create-time <ms>', 'timestamp of the first record; later timestamps advance from it', wholeNumber(0))
+    .option(
+      '--message-create-time <ms>',
+      'timestamp of the first record; later timestamps advance from it',
+      wholeNumber(0),
+    )
     .action(run(async () => (await import('../actions/verifiable-produce.js')).verifiableProduce));
   verifiable
     .command('consume')

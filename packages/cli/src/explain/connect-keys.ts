@@ -19,9 +19,17 @@ import type { KeyEntry, Section } from './entries.js';
 
 export function connectSections(): readonly Section[] {
   return [
-    section('connect-worker', 'Connect worker configuration. Set with "barnabas connect start --set KEY=VALUE".', WORKER_KEYS),
+    section(
+      'connect-worker',
+      'Connect worker configuration. Set with "barnabas connect start --set KEY=VALUE".',
+      WORKER_KEYS,
+    ),
     section('connector', 'Keys common to all connectors.', COMMON_KEYS),
-    section('source-connector', 'Keys common to all source connectors, in addition to those of "connector".', SOURCE_KEYS),
+    section(
+      'source-connector',
+      'Keys common to all source connectors, in addition to those of "connector".',
+      SOURCE_KEYS,
+    ),
     section('sink-connector', 'Keys common to all sink connectors, in addition to those of "connector".', SINK_KEYS),
     ...connectors(),
     ...classes(Object.entries(CONVERTER_KEYS), 'Converter keys. Prefix them with key.converter. or value.converter.'),

@@ -32,8 +32,8 @@ export function errorSections(): readonly Section[] {
     }));
   const about =
     'Error names and numbers match Apache Kafka’s. If part of a request fails, the error is returned as a ' +
-      'barnabas.v1.Error in an OK response. If a whole call fails, it has the gRPC status listed below, ' +
-      'grpc-status-details-bin carries the same Error, and the barnabas-error-code trailer carries its name. ' +
-      'Handle errors by code, never by message text.';
+    'barnabas.v1.Error in an OK response. If a whole call fails, it has the gRPC status listed below, ' +
+    'grpc-status-details-bin carries the same Error, and the barnabas-error-code trailer carries its name. ' +
+    'Handle errors by code, never by message text.';
   return [{ name: 'errors', chapter: 'Errors', about, entries }];
 }

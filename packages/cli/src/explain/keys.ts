@@ -42,13 +42,21 @@ const DEFINITIONS: readonly (readonly [name: string, definition: Definition, abo
     topicConfig,
     'Topic configuration. Set keys when you create a topic, or change them at runtime with "barnabas configs alter --topic TOPIC --set KEY=VALUE".',
   ],
-  ['group', groupConfig, 'Consumer group configuration. Set with "barnabas configs alter --group GROUP --set KEY=VALUE".'],
+  [
+    'group',
+    groupConfig,
+    'Consumer group configuration. Set with "barnabas configs alter --group GROUP --set KEY=VALUE".',
+  ],
   [
     'share-group',
     shareGroupConfig,
     'Share group configuration, which overrides what its consumers request. Set with "barnabas configs alter --group GROUP --set KEY=VALUE".',
   ],
-  ['mirror', mirrorConfig, 'Configuration of a mirror link to another cluster. Set with "barnabas mirrors alter LINK --set KEY=VALUE".'],
+  [
+    'mirror',
+    mirrorConfig,
+    'Configuration of a mirror link to another cluster. Set with "barnabas mirrors alter LINK --set KEY=VALUE".',
+  ],
   [
     'client-metrics',
     clientMetricsConfig,

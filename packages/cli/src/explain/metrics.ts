@@ -183,8 +183,9 @@ export function metricSections(): readonly Section[] {
     {
       name: 'kafka-metrics',
       chapter: 'Metrics',
-      about: 'Kafka metrics that have no direct equivalent, and what to use instead. All others are listed under ' +
-      '"metrics" and can be looked up by their Kafka names.',
+      about:
+        'Kafka metrics that have no direct equivalent, and what to use instead. All others are listed under ' +
+        '"metrics" and can be looked up by their Kafka names.',
       entries: DERIVED.flatMap(([names, meaning]) =>
         names.map((name) => ({ kind: 'kafka-metric' as const, name, aliases: name.split(' of '), meaning })),
       ),

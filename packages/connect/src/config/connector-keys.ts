@@ -7,13 +7,7 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
   key('name', 'string', undefined, 'high', 'Globally unique name to use for this connector.', (value) =>
     isConnectorName(String(value)) ? undefined : 'String must be non-empty and contain no control characters or /',
   ),
-  key(
-    'connector.class',
-    'string',
-    undefined,
-    'high',
-    'The connector class, as listed by "barnabas connect plugins".',
-  ),
+  key('connector.class', 'string', undefined, 'high', 'The connector class, as listed by "barnabas connect plugins".'),
   key('tasks.max', 'int', '1', 'high', 'Maximum number of tasks to use for this connector.', atLeast(1)),
   key('key.converter', 'class', '', 'low', 'Converter for record keys. Default: the worker’s key.converter.'),
   key('value.converter', 'class', '', 'low', 'Converter for record values. Default: the worker’s value.converter.'),
@@ -28,7 +22,14 @@ export const COMMON_KEYS: readonly ConfigKey[] = [
     'How long in milliseconds a conversion or transformation is retried after a retriable error. -1 means no limit.',
     atLeast(-1),
   ),
-  key('errors.retry.delay.max.ms', 'long', '60000', 'medium', 'Maximum delay in milliseconds between retries.', atLeast(1)),
+  key(
+    'errors.retry.delay.max.ms',
+    'long',
+    '60000',
+    'medium',
+    'Maximum delay in milliseconds between retries.',
+    atLeast(1),
+  ),
   key(
     'errors.tolerance',
     'string',
@@ -102,7 +103,13 @@ export const SOURCE_KEYS: readonly ConfigKey[] = [
 
 export const SINK_KEYS: readonly ConfigKey[] = [
   key('topics', 'list', '', 'high', 'Comma-separated topics to read.'),
-  key('topics.regex', 'string', '', 'high', 'Regular expression (RE2) for the topics to read, matched against the whole name.'),
+  key(
+    'topics.regex',
+    'string',
+    '',
+    'high',
+    'Regular expression (RE2) for the topics to read, matched against the whole name.',
+  ),
   key(
     'errors.deadletterqueue.topic.name',
     'string',

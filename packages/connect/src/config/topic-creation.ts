@@ -43,7 +43,10 @@ export function topicGroupKeys(config: ConnectorConfig): readonly ConfigKey[] {
       const key = of(name);
       return key === undefined ? [] : [{ ...key, name: prefix + name, default: config[key.name] ?? key.default ?? '' }];
     });
-    const include = patterns(`${prefix}include`, 'Regular expressions for the topics in this group, matched against the whole name.');
+    const include = patterns(
+      `${prefix}include`,
+      'Regular expressions for the topics in this group, matched against the whole name.',
+    );
     const exclude = patterns(`${prefix}exclude`, 'Regular expressions for topics to exclude from this group.');
     return [include, exclude, ...numbers];
   });

@@ -32,7 +32,12 @@ const key = (
 export const WORKER_KEYS: readonly ConfigKey[] = [
   key('bootstrap.servers', 'string', '127.0.0.1:7600', 'Addresses of the cluster’s gateways or brokers.'),
   key('group.id', 'string', 'connect-cluster', 'Workers with the same id share their connectors.'),
-  key('config.storage.topic', 'string', 'connect-configs', 'Compacted topic that stores connector and task configurations. It has one partition.'),
+  key(
+    'config.storage.topic',
+    'string',
+    'connect-configs',
+    'Compacted topic that stores connector and task configurations. It has one partition.',
+  ),
   key(
     'config.storage.replication.factor',
     'int',
@@ -87,7 +92,12 @@ export const WORKER_KEYS: readonly ConfigKey[] = [
     'true',
     'Whether the worker creates source topics from the connector’s topic.creation.* keys. Otherwise it relies on the cluster’s automatic topic creation.',
   ),
-  key('rest.extension.classes', 'list', '', 'Set to BasicAuthSecurityRestExtension to require a password for the REST API.'),
+  key(
+    'rest.extension.classes',
+    'list',
+    '',
+    'Set to BasicAuthSecurityRestExtension to require a password for the REST API.',
+  ),
   key('rest.basic.auth.file', 'string', '', 'A properties file of REST API users, as USER=PASSWORD.'),
   key('rest.basic.auth.users', 'password', '', 'Comma-separated REST API users, as USER:PASSWORD.'),
   key('rest.advertised.host.name', 'string', '', 'The host in `worker_id`. Default: the listener’s host.'),
@@ -110,7 +120,12 @@ export const WORKER_KEYS: readonly ConfigKey[] = [
     (value) =>
       overridePolicy(String(value), []) === undefined ? 'must be All, None, Principal or Allowlist' : undefined,
   ),
-  key('connector.client.config.override.allowlist', 'list', '', 'The keys permitted by the Allowlist policy, such as linger.ms.'),
+  key(
+    'connector.client.config.override.allowlist',
+    'list',
+    '',
+    'The keys permitted by the Allowlist policy, such as linger.ms.',
+  ),
   key(
     'task.shutdown.graceful.timeout.ms',
     'long',
@@ -125,7 +140,13 @@ export const WORKER_KEYS: readonly ConfigKey[] = [
     'Delay in milliseconds before a failed task is restarted. It doubles with each failure.',
     atLeast(1),
   ),
-  key('task.restart.backoff.max.ms', 'long', '300000', 'Maximum delay in milliseconds before a failed task is restarted.', atLeast(1)),
+  key(
+    'task.restart.backoff.max.ms',
+    'long',
+    '300000',
+    'Maximum delay in milliseconds before a failed task is restarted.',
+    atLeast(1),
+  ),
   key(
     'task.threads',
     'boolean',

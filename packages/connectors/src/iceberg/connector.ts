@@ -113,7 +113,8 @@ const catalogKeys: readonly ConfigKey[] = [
     type: 'string',
     default: 'rest',
     importance: 'medium',
-    documentation: 'The catalog type. Other REST catalog properties can also be set with the prefix `iceberg.catalog.`.',
+    documentation:
+      'The catalog type. Other REST catalog properties can also be set with the prefix `iceberg.catalog.`.',
     validate: oneOf('rest'),
   },
   {

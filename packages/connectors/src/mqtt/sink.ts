@@ -15,7 +15,8 @@ const keys: readonly ConfigKey[] = [
     type: 'string',
     default: '${topic}',
     importance: 'high',
-    documentation: "The MQTT topic to publish to. `${topic}` is replaced by the record's topic and `${key}` by its key.",
+    documentation:
+      "The MQTT topic to publish to. `${topic}` is replaced by the record's topic and `${key}` by its key.",
     validate: notEmpty,
   },
   {

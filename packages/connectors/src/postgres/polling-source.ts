@@ -64,7 +64,8 @@ const keys: readonly ConfigKey[] = [
     type: 'list',
     default: '',
     importance: 'high',
-    documentation: 'The column that holds the modification time. If several comma-separated columns are given, the latest time is used.',
+    documentation:
+      'The column that holds the modification time. If several comma-separated columns are given, the latest time is used.',
     validate: (value, config) =>
       String(value) === '' && (config.mode ?? '').startsWith('timestamp') ? 'is needed by this mode' : undefined,
   },
@@ -80,7 +81,8 @@ const keys: readonly ConfigKey[] = [
     type: 'long',
     default: '0',
     importance: 'medium',
-    documentation: 'Minimum age of a row before it is read, for applications that set the modification time themselves.',
+    documentation:
+      'Minimum age of a row before it is read, for applications that set the modification time themselves.',
     validate: atLeast(0),
   },
   {

@@ -39,8 +39,7 @@ const keys: readonly ConfigKey[] = [
     type: 'string',
     default: '127.0.0.1',
     importance: 'high',
-    documentation:
-      'The address to listen on. 0.0.0.0 accepts messages from any host that can reach it.',
+    documentation: 'The address to listen on. 0.0.0.0 accepts messages from any host that can reach it.',
   },
   {
     name: 'syslog.port',

@@ -25,7 +25,8 @@ export const followKeys: readonly ConfigKey[] = [
     name: 'table.include.list',
     type: 'list',
     importance: 'high',
-    documentation: 'Comma-separated tables to capture, as NAME or SCHEMA.NAME. The wildcards `*` and `?` are supported.',
+    documentation:
+      'Comma-separated tables to capture, as NAME or SCHEMA.NAME. The wildcards `*` and `?` are supported.',
     validate: notEmpty,
   },
   {

@@ -79,7 +79,10 @@ export class GroupMetrics {
         () => read.groups(state),
       );
     }
-    metrics.sampled({ name: 'barnabas_group_members', help: 'Members of groups coordinated by this broker.' }, read.members);
+    metrics.sampled(
+      { name: 'barnabas_group_members', help: 'Members of groups coordinated by this broker.' },
+      read.members,
+    );
     metrics.sampled(
       { name: 'barnabas_group_partitions_loading', help: 'Partitions of __consumer_offsets that are being loaded.' },
       read.loading,

@@ -31,7 +31,10 @@ export class MirrorMetrics {
       count(() => true),
     );
     metrics.sampled(
-      { name: 'barnabas_mirror_partitions_failing', help: 'Mirror partitions that currently cannot fetch from their source.' },
+      {
+        name: 'barnabas_mirror_partitions_failing',
+        help: 'Mirror partitions that currently cannot fetch from their source.',
+      },
       count(({ error }) => error !== undefined),
     );
     metrics.sampled(

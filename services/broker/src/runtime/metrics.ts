@@ -31,7 +31,10 @@ const SAMPLED = {
   ],
   maxLag: ['barnabas_replica_max_lag', 'Maximum lag in records of the follower replicas on this broker (MaxLag).'],
   purgatorySize: ['barnabas_produce_purgatory_size', 'Produce entries waiting for their acks (PurgatorySize).'],
-  producerIds: ['barnabas_producer_ids', 'Idempotent producers tracked by the partitions on this broker (ProducerIdCount).'],
+  producerIds: [
+    'barnabas_producer_ids',
+    'Idempotent producers tracked by the partitions on this broker (ProducerIdCount).',
+  ],
   reassigning: [
     'barnabas_reassigning_partitions',
     'Partitions led by this broker that are being reassigned (ReassigningPartitions).',
@@ -40,7 +43,10 @@ const SAMPLED = {
     'barnabas_metadata_applied_offset',
     'End of the metadata log as applied by this broker (last-applied-record-offset).',
   ],
-  queuedRequestBytes: ['barnabas_queued_request_bytes', 'Bytes waiting to be written to disk; see queued.max.request.bytes.'],
+  queuedRequestBytes: [
+    'barnabas_queued_request_bytes',
+    'Bytes waiting to be written to disk; see queued.max.request.bytes.',
+  ],
 } as const;
 
 export type SampledValues = Readonly<Record<keyof typeof SAMPLED, () => number>>;
@@ -111,16 +117,8 @@ export class BrokerMetrics {
       ['topic', 'error'],
     );
     const none: readonly string[] = [];
-    this.#isrShrinks = counter(
-      'barnabas_isr_shrinks_total',
-      'ISR shrinks (IsrShrinksPerSec).',
-      none,
-    );
-    this.#isrExpands = counter(
-      'barnabas_isr_expands_total',
-      'ISR expansions (IsrExpandsPerSec).',
-      none,
-    );
+    this.#isrShrinks = counter('barnabas_isr_shrinks_total', 'ISR shrinks (IsrShrinksPerSec).', none);
+    this.#isrExpands = counter('barnabas_isr_expands_total', 'ISR expansions (IsrExpandsPerSec).', none);
     this.#failedIsrUpdates = counter(
       'barnabas_failed_isr_updates_total',
       'ISR changes that the controller did not accept (FailedIsrUpdatesPerSec).',

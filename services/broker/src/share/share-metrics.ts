@@ -49,7 +49,10 @@ export class ShareMetrics {
   }): void {
     const { metrics } = this;
     metrics.sampled({ name: 'barnabas_share_groups', help: 'Share groups coordinated by this broker.' }, read.groups);
-    metrics.sampled({ name: 'barnabas_share_consumers', help: 'Consumers in share groups coordinated by this broker.' }, read.consumers);
+    metrics.sampled(
+      { name: 'barnabas_share_consumers', help: 'Consumers in share groups coordinated by this broker.' },
+      read.consumers,
+    );
     metrics.sampled(
       { name: 'barnabas_share_partitions_loading', help: 'Partitions of __share_group_state that are being loaded.' },
       read.loading,

@@ -23,9 +23,15 @@ export class TransactionMetrics {
 
   sample(read: { readonly ids: () => number; readonly ending: () => number; readonly loading: () => number }): void {
     const { metrics } = this;
-    metrics.sampled({ name: 'barnabas_transactional_ids', help: 'Transactional ids coordinated by this broker.' }, read.ids);
     metrics.sampled(
-      { name: 'barnabas_transactions_ending', help: 'Committing or aborting transactions whose markers are still being written.' },
+      { name: 'barnabas_transactional_ids', help: 'Transactional ids coordinated by this broker.' },
+      read.ids,
+    );
+    metrics.sampled(
+      {
+        name: 'barnabas_transactions_ending',
+        help: 'Committing or aborting transactions whose markers are still being written.',
+      },
       read.ending,
     );
     metrics.sampled(

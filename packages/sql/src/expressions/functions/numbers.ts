@@ -104,7 +104,12 @@ export const NUMBERS: readonly FunctionDefinition[] = [
   ),
   define('CEIL', 'number', 'Rounds up to an integer.', numeric(Math.ceil)),
   define('FLOOR', 'number', 'Rounds down to an integer.', numeric(Math.floor)),
-  define('ROUND', 'number[, digits]', 'Rounds to the nearest integer, or to the given number of decimal places.', rounded),
+  define(
+    'ROUND',
+    'number[, digits]',
+    'Rounds to the nearest integer, or to the given number of decimal places.',
+    rounded,
+  ),
   define(
     'SIGN',
     'number',

@@ -210,12 +210,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
       text.toLowerCase().replace(/[\p{L}\p{N}]+/gu, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
     ),
   ),
-  define(
-    'CONCAT_WS',
-    'separator, value, …',
-    'Joins the values with the separator, skipping NULLs.',
-    concatWith,
-  ),
+  define('CONCAT_WS', 'separator, value, …', 'Joins the values with the separator, skipping NULLs.', concatWith),
   define(
     'OCTET_LENGTH',
     'text',

@@ -9,135 +9,133 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
 
-/** What a configuration belongs to. */
+/** The type of resource that a configuration belongs to. */
 export enum ConfigResourceType {
   /** UNSPECIFIED - Not allowed in requests. */
   UNSPECIFIED = 0,
   /** TOPIC - A topic, by name. */
   TOPIC = 1,
-  /** BROKER - A broker, by node id; an empty name means the default of all brokers. */
+  /** BROKER - A broker, by node id. An empty name means the cluster-wide broker default. */
   BROKER = 2,
   /**
-   * USER - A user, by name. Its keys are SCRAM-SHA-256 and SCRAM-SHA-512, each with a credential as Kafka writes it:
-   * salt=…,stored_key=…,server_key=…,iterations=…, in base64. Only IncrementalAlterConfigs takes it.
+   * USER - A user, by name. The keys are SCRAM-SHA-256 and SCRAM-SHA-512. Each value is a credential in Kafka's format:
+   * salt=…,stored_key=…,server_key=…,iterations=…, in base64. Accepted only by IncrementalAlterConfigs.
    */
   USER = 3,
   /**
-   * ACL - The access rules of the cluster; the name is empty. A key is a rule as a JSON array: resource type, pattern type,
-   * resource name, principal, host, operation; its value is ALLOW or DENY. Only IncrementalAlterConfigs takes it;
-   * AuthorizationService lists them.
+   * ACL - The cluster's ACLs; the name is empty. Each key is an ACL as a JSON array of resource type, pattern type, resource
+   * name, principal, host and operation. Its value is ALLOW or DENY. Accepted only by IncrementalAlterConfigs;
+   * AuthorizationService lists ACLs.
    */
   ACL = 4,
   /**
-   * MIRROR - A link to another cluster, by name, over which topics are mirrored. It exists while it has a configuration. Only
-   * IncrementalAlterConfigs takes it; DescribeMirrors lists links.
+   * MIRROR - A mirroring link to another cluster, by name. A link exists as long as it has a configuration. Accepted only by
+   * IncrementalAlterConfigs; DescribeMirrors lists links.
    */
   MIRROR = 5,
   /**
-   * CLIENT_QUOTA - What callers may take of each node. The name says who, as Kafka's paths do: users/NAME, clients/ID,
-   * users/NAME/clients/ID or ips/ADDRESS, each name percent-encoded, or <default> for all that have no quota of their
-   * own. Keys: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, for ips
-   * connection_creation_rate. Only IncrementalAlterConfigs takes it; DescribeClientQuotas lists them.
+   * CLIENT_QUOTA - Client quotas, enforced per node. The name is a Kafka entity path: users/NAME, clients/ID, users/NAME/clients/ID or
+   * ips/ADDRESS. Each name is percent-encoded, or is <default> for entities without a quota of their own. The keys are
+   * producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, or
+   * connection_creation_rate for ips. Accepted only by IncrementalAlterConfigs; DescribeClientQuotas lists quotas.
    */
   CLIENT_QUOTA = 6,
-  /**
-   * CLIENT_METRICS - What is wanted of clients' metrics, by the name of the subscription (TelemetryService). Keys: metrics, interval.ms
-   * and match.
-   */
+  /** CLIENT_METRICS - A client metrics subscription, by name (see TelemetryService). The keys are metrics, interval.ms and match. */
   CLIENT_METRICS = 7,
   /**
-   * GROUP - A consumer group, by its id, whether it exists or not. Keys: consumer.session.timeout.ms and
-   * consumer.heartbeat.interval.ms. Share groups have AlterShareGroupConfig.
+   * GROUP - A consumer group, by id; the group need not exist. The keys are consumer.session.timeout.ms and
+   * consumer.heartbeat.interval.ms. For share groups, use AlterShareGroupConfig.
    */
   GROUP = 8,
   /**
-   * TENANT - A tenant, by name: a team with a part of the cluster. It exists while it has a configuration, and needs
-   * metadata.version 6. Keys: prefix, users, max.topics, max.partitions, max.stored.bytes, and those of CLIENT_QUOTA, which
-   * its users share. Only IncrementalAlterConfigs takes it; DescribeTenants lists tenants.
+   * TENANT - A tenant, by name: a team with its own part of the cluster. A tenant exists as long as it has a configuration, and
+   * requires metadata.version 6. The keys are prefix, users, max.topics, max.partitions, max.stored.bytes, and the
+   * CLIENT_QUOTA keys, whose quotas its users share. Accepted only by IncrementalAlterConfigs; DescribeTenants lists
+   * tenants.
    */
   TENANT = 9,
 }
 
-/** Where a value comes from, as in Kafka's DescribeConfigs, most specific first. */
+/** The source of a value, as in Kafka's DescribeConfigs, from most to least specific. */
 export enum ConfigSource {
-  /** UNSPECIFIED - Not used in answers. */
+  /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
   /** DYNAMIC_TOPIC_CONFIG - Set on the topic. */
   DYNAMIC_TOPIC_CONFIG = 1,
-  /** DYNAMIC_BROKER_CONFIG - Set on the broker while it runs. */
+  /** DYNAMIC_BROKER_CONFIG - Set dynamically on the broker. */
   DYNAMIC_BROKER_CONFIG = 2,
-  /** DYNAMIC_DEFAULT_BROKER_CONFIG - Set for all brokers while they run. */
+  /** DYNAMIC_DEFAULT_BROKER_CONFIG - Set dynamically as the default for all brokers. */
   DYNAMIC_DEFAULT_BROKER_CONFIG = 3,
   /** STATIC_BROKER_CONFIG - From the broker's file, environment or command line. */
   STATIC_BROKER_CONFIG = 4,
-  /** DEFAULT_CONFIG - Built in. */
+  /** DEFAULT_CONFIG - The built-in default. */
   DEFAULT_CONFIG = 5,
-  /** DYNAMIC_CLIENT_METRICS_CONFIG - Set on a subscription to clients' metrics. */
+  /** DYNAMIC_CLIENT_METRICS_CONFIG - Set on a client metrics subscription. */
   DYNAMIC_CLIENT_METRICS_CONFIG = 6,
   /** DYNAMIC_GROUP_CONFIG - Set on the group. */
   DYNAMIC_GROUP_CONFIG = 7,
 }
 
-/** What to do with a key. */
+/** The operation to apply to a key. */
 export enum AlterConfigOpType {
   /** UNSPECIFIED - The same as SET. */
   UNSPECIFIED = 0,
-  /** SET - Give it this value. */
+  /** SET - Set the value. */
   SET = 1,
-  /** DELETE - Back to the default. */
+  /** DELETE - Revert to the default. */
   DELETE = 2,
   /** APPEND - Add these elements to a list. */
   APPEND = 3,
-  /** SUBTRACT - Take these elements from a list. */
+  /** SUBTRACT - Remove these elements from a list. */
   SUBTRACT = 4,
 }
 
-/** Which election. */
+/** The type of leader election. */
 export enum ElectionType {
   /** UNSPECIFIED - The same as PREFERRED. */
   UNSPECIFIED = 0,
-  /** PREFERRED - The first replica of each partition leads, if it is in sync. */
+  /** PREFERRED - Elect the first replica of each partition, if it is in sync. */
   PREFERRED = 1,
-  /** UNCLEAN - Where a partition has no leader and no replica in sync, any replica that serves leads: records may be lost. */
+  /** UNCLEAN - If a partition has no leader and no in-sync replica, elect any live replica. Records may be lost. */
   UNCLEAN = 2,
 }
 
-/** What to do with mirror topics. */
+/** An action on mirror topics. */
 export enum MirrorAction {
   /** UNSPECIFIED - Not allowed. */
   UNSPECIFIED = 0,
-  /** PROMOTE - Stop following and take records of producers. */
+  /** PROMOTE - Stop mirroring and accept writes from producers. */
   PROMOTE = 1,
-  /** PAUSE - Stop following for now. Producers stay refused. */
+  /** PAUSE - Suspend mirroring. Writes from producers are still rejected. */
   PAUSE = 2,
-  /** RESUME - Follow again. */
+  /** RESUME - Resume mirroring. */
   RESUME = 3,
   /**
-   * FOLLOW - Make ordinary or promoted topics follow the promoted mirrors of them in the other cluster. Records that the other
-   * cluster never had are cut off; DescribeMirrors tells how many.
+   * FOLLOW - Make ordinary or promoted topics follow their promoted mirrors in the other cluster. Records that never reached the
+   * other cluster are truncated; DescribeMirrors reports how many.
    */
   FOLLOW = 4,
 }
 
-/** How a mirror topic stands. */
+/** The state of a mirror topic. */
 export enum MirrorState {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
-  /** MIRRORING - It follows its source. */
+  /** MIRRORING - The topic is following its source. */
   MIRRORING = 1,
-  /** PAUSED - It has been told to wait. */
+  /** PAUSED - Mirroring is paused. */
   PAUSED = 2,
-  /** PROMOTED - It follows no more and takes records of producers. */
+  /** PROMOTED - The topic no longer follows its source and accepts writes from producers. */
   PROMOTED = 3,
 }
 
-/** Asks for new topics. */
+/** Requests the creation of topics. */
 export interface CreateTopicsRequest {
-  /** The topics. */
+  /** The topics to create. */
   topics: NewTopic[];
-  /** Check everything and create nothing. */
+  /** Validate the request without applying it. */
   validateOnly: boolean;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
@@ -145,19 +143,19 @@ export interface CreateTopicsRequest {
 export interface NewTopic {
   /** 1 to 249 characters of a-z, A-Z, 0-9, '.', '_' and '-', and neither "." nor "..". */
   name: string;
-  /** Partition count; absent means num.partitions. Not together with `assignments`. */
+  /** Partition count; absent means num.partitions. Cannot be combined with `assignments`. */
   partitions?:
     | number
     | undefined;
-  /** Replicas of each partition; absent means default.replication.factor. */
+  /** Number of replicas per partition; absent means default.replication.factor. */
   replicationFactor?:
     | number
     | undefined;
-  /** Places replicas by hand, one entry for each partition from 0; empty means automatic placement. */
+  /** Manual replica placement, with one entry per partition starting at 0; empty means automatic placement. */
   assignments: ReplicaAssignment[];
-  /** Topic configuration that differs from the cluster's defaults. */
+  /** Topic configuration that overrides the cluster's defaults. */
   configs: { [key: string]: string };
-  /** Makes it a mirror of a topic of another cluster; absent: an ordinary topic. Brokers set it. */
+  /** Creates the topic as a mirror of a topic in another cluster; absent for an ordinary topic. Set by brokers. */
   mirror?: MirrorSource | undefined;
 }
 
@@ -166,79 +164,79 @@ export interface NewTopic_ConfigsEntry {
   value: string;
 }
 
-/** Which topic of which cluster a mirror follows. */
+/** The source topic of a mirror. */
 export interface MirrorSource {
   /** Name of the link. */
   link: string;
-  /** Its name there. */
+  /** The topic's name in the source cluster. */
   topic: string;
-  /** Its id there; empty while it is not known. */
+  /** The topic's id in the source cluster; empty until it is known. */
   topicId: string;
-  /** Ids of the clusters through which its records come, the nearest last. */
+  /** Ids of the clusters that the records pass through, with the nearest last. */
   clusters: string[];
 }
 
-/** Where a partition's replicas go. */
+/** The replica placement of one partition. */
 export interface ReplicaAssignment {
-  /** Broker ids, the preferred leader first. */
+  /** Broker ids, with the preferred leader first. */
   replicas: number[];
 }
 
-/** What became of each. */
+/** The result for each topic. */
 export interface CreateTopicsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: CreateTopicsResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
-  /** After how many milliseconds what was refused with THROTTLING_QUOTA_EXCEEDED may be asked for again. Absent: nothing was. */
+  /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
   throttleTimeMs?: number | undefined;
 }
 
-/** What became of one topic. */
+/** The result for one topic. */
 export interface CreateTopicsResult {
-  /** Its name. */
+  /** Topic name. */
   name: string;
-  /** Its id; empty on failure and with validate_only. */
+  /** Topic id; empty on failure and with validate_only. */
   topicId: string;
-  /** Its partition count. */
+  /** The topic's partition count. */
   partitions: number;
-  /** Its replication factor. */
+  /** The topic's replication factor. */
   replicationFactor: number;
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** Names tenants. */
+/** Requests a description of tenants. */
 export interface DescribeTenantsRequest {
-  /** Empty: all. */
+  /** Tenant names; empty means all. */
   names: string[];
 }
 
-/** What there is. */
+/** The requested tenants. */
 export interface DescribeTenantsResponse {
-  /** By name. */
+  /** Sorted by name. */
   tenants: Tenant[];
 }
 
 /** A tenant. */
 export interface Tenant {
-  /** Its name. */
+  /** Tenant name. */
   name: string;
-  /** How its topics, groups and transactional ids begin. */
+  /** The name prefix of the tenant's topics, groups and transactional ids. */
   prefix: string;
-  /** Its users, without `User:`. */
+  /** The tenant's users, without the `User:` prefix. */
   users: string[];
-  /** What is set for it. */
+  /** The tenant's configuration. */
   configs: { [key: string]: string };
-  /** Topics that it has. */
+  /** Number of topics. */
   topics: number;
-  /** Partitions of these, replicas not counted. */
+  /** Number of partitions in those topics, not counting replicas. */
   partitions: number;
-  /** Bytes in their logs, replicas not counted, as their leaders told within the last seconds. */
+  /** Bytes stored in those partitions, not counting replicas, as reported by their leaders within the last few seconds. */
   storedBytes: number;
-  /** Bytes a second that were written to them in the last half minute. */
+  /** Bytes per second written to the tenant's topics over the last 30 seconds. */
   writeRate: number;
-  /** Bytes a second that consumers have read of them. */
+  /** Bytes per second read from the tenant's topics by consumers. */
   readRate: number;
 }
 
@@ -247,41 +245,41 @@ export interface Tenant_ConfigsEntry {
   value: string;
 }
 
-/** Asks for topics to go. */
+/** Requests the deletion of topics. */
 export interface DeleteTopicsRequest {
-  /** Their names. */
+  /** Topic names. */
   names: string[];
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** What became of each. */
+/** The result for each topic. */
 export interface DeleteTopicsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: DeleteTopicsResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
-  /** After how many milliseconds what was refused with THROTTLING_QUOTA_EXCEEDED may be asked for again. Absent: nothing was. */
+  /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
   throttleTimeMs?: number | undefined;
 }
 
-/** What became of one. */
+/** The result for one topic. */
 export interface DeleteTopicsResult {
-  /** Its name. */
+  /** Topic name. */
   name: string;
-  /** The id of the topic deleted; empty on failure. */
+  /** The id of the deleted topic; empty on failure. */
   topicId: string;
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** Asks for more partitions. */
+/** Requests additional partitions. */
 export interface CreatePartitionsRequest {
-  /** One entry a topic. */
+  /** One entry per topic. */
   topics: NewPartitions[];
-  /** Check everything and change nothing. */
+  /** Validate the request without applying it. */
   validateOnly: boolean;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
@@ -289,23 +287,23 @@ export interface CreatePartitionsRequest {
 export interface NewPartitions {
   /** Topic name. */
   name: string;
-  /** The partition count wanted, greater than today's. */
+  /** The new partition count, which must exceed the current one. */
   totalCount: number;
-  /** Places the new partitions by hand; empty means automatic placement. */
+  /** Manual replica placement for the new partitions; empty means automatic placement. */
   assignments: ReplicaAssignment[];
 }
 
-/** What became of each. */
+/** The result for each topic. */
 export interface CreatePartitionsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: CreatePartitionsResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
-  /** After how many milliseconds what was refused with THROTTLING_QUOTA_EXCEEDED may be asked for again. Absent: nothing was. */
+  /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
   throttleTimeMs?: number | undefined;
 }
 
-/** What became of one. */
+/** The result for one topic. */
 export interface CreatePartitionsResult {
   /** Topic name. */
   name: string;
@@ -313,120 +311,117 @@ export interface CreatePartitionsResult {
   error: Error | undefined;
 }
 
-/** Names a configuration. */
+/** Identifies a configurable resource. */
 export interface ConfigResource {
-  /** Its kind. */
+  /** The resource type. */
   type: ConfigResourceType;
-  /** Topic name, node id, or what the kind says. */
+  /** The topic name, node id or other name, depending on the type. */
   name: string;
 }
 
-/** Asks for configurations. */
+/** Requests the configuration of resources. */
 export interface DescribeConfigsRequest {
-  /** Which. */
+  /** The resources to describe. */
   resources: ConfigResource[];
-  /** Only these keys; empty means all. */
+  /** The keys to return; empty means all. */
   keys: string[];
 }
 
-/** Configurations. */
+/** The configuration of each resource. */
 export interface DescribeConfigsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: DescribeConfigsResult[];
 }
 
-/** One configuration. */
+/** The configuration of one resource. */
 export interface DescribeConfigsResult {
-  /** Whose. */
+  /** The resource. */
   resource:
     | ConfigResource
     | undefined;
-  /** By key. */
+  /** Sorted by key. */
   entries: ConfigEntry[];
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** One key. */
+/** One configuration entry. */
 export interface ConfigEntry {
-  /** Its name. */
+  /** The configuration key. */
   key: string;
-  /** Its value as text; empty for sensitive ones. */
+  /** The value as text; empty for sensitive keys. */
   value: string;
-  /** Where the value comes from. */
+  /** The source of the value. */
   source: ConfigSource;
-  /** Can be set only at start. */
+  /** The key can be set only at startup. */
   readOnly: boolean;
-  /** A secret. */
+  /** The value is a secret. */
   sensitive: boolean;
-  /** One sentence on what it does. */
+  /** A one-sentence description of the key. */
   documentation: string;
-  /**
-   * What values it has, as Kafka calls it: BOOLEAN, STRING, INT, LONG, DOUBLE, LIST or PASSWORD. Absent: an earlier release
-   * has answered.
-   */
+  /** The value's type, by Kafka's name: BOOLEAN, STRING, INT, LONG, DOUBLE, LIST or PASSWORD. Absent from older servers. */
   type?:
     | string
     | undefined;
-  /** Absent: an earlier release has answered. */
+  /** All sources that define a value for the key. Absent from older servers. */
   synonyms?: ConfigSynonyms | undefined;
 }
 
-/** The places that have a value for a key. */
+/** The sources that define a value for a key. */
 export interface ConfigSynonyms {
-  /** The one that counts comes first; each of the others counts once those before it are taken back. */
+  /** In order of precedence. The first is in effect; each later one takes effect if those before it are removed. */
   places: ConfigSynonym[];
 }
 
-/** A value for a key in one place. */
+/** The value of a key in one source. */
 export interface ConfigSynonym {
-  /** The key's name there: log.retention.ms on a broker, for retention.ms of a topic. */
+  /** The key's name in that source. For example, a topic's retention.ms is log.retention.ms on a broker. */
   key: string;
-  /** As text; empty for sensitive ones. */
+  /** The value as text; empty for sensitive keys. */
   value: string;
-  /** The place. */
+  /** The source of the value. */
   source: ConfigSource;
 }
 
-/** Asks for changes. */
+/** Requests configuration changes. */
 export interface IncrementalAlterConfigsRequest {
-  /** Each resource's changes stand or fall together. */
+  /** The changes to each resource are applied atomically. */
   resources: AlterConfigsResource[];
-  /** Check everything and change nothing. */
+  /** Validate the request without applying it. */
   validateOnly: boolean;
 }
 
-/** Changes to one configuration. */
+/** Changes to the configuration of one resource. */
 export interface AlterConfigsResource {
-  /** Whose. */
+  /** The resource to change. */
   resource:
     | ConfigResource
     | undefined;
-  /** Each key at most once. */
+  /** Each key may appear at most once. */
   ops: AlterConfigOp[];
 }
 
 /** A change to one key. */
 export interface AlterConfigOp {
-  /** Its name. */
+  /** The configuration key. */
   key: string;
-  /** What to do; default SET. */
+  /** The operation. Default: SET. */
   type: AlterConfigOpType;
-  /** The value, or list elements with commas between; ignored by DELETE. */
+  /** The value, or comma-separated list elements. Ignored by DELETE. */
   value: string;
 }
 
-/** What became of each. */
+/** The result for each resource. */
 export interface IncrementalAlterConfigsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: IncrementalAlterConfigsResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
-/** What became of one resource's changes. */
+/** The result for one resource. */
 export interface IncrementalAlterConfigsResult {
-  /** Whose. */
+  /** The resource. */
   resource:
     | ConfigResource
     | undefined;
@@ -434,106 +429,106 @@ export interface IncrementalAlterConfigsResult {
   error: Error | undefined;
 }
 
-/** Asks for reassignments. */
+/** Starts or cancels reassignments. */
 export interface AlterPartitionReassignmentsRequest {
-  /** Each stands or falls alone; a partition at most once. */
+  /** Each succeeds or fails independently. A partition may appear at most once. */
   partitions: PartitionReassignment[];
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
-  /** Refuse (INVALID_REPLICATION_FACTOR) what would change the number of a partition's replicas (KIP-860). */
+  /** Reject reassignments that would change a partition's replication factor, with INVALID_REPLICATION_FACTOR (KIP-860). */
   forbidReplicationFactorChange: boolean;
 }
 
-/** Where a partition's replicas are to be. */
+/** The target replicas of a partition. */
 export interface PartitionReassignment {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /**
-   * Broker ids, the preferred leader first; empty cancels the reassignment under way
+   * Broker ids, with the preferred leader first. An empty list cancels the ongoing reassignment
    * (NO_REASSIGNMENT_IN_PROGRESS if there is none).
    */
   replicas: number[];
 }
 
-/** What became of each. */
+/** The result for each partition. */
 export interface AlterPartitionReassignmentsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: PartitionReassignmentResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
-/** What became of one. */
+/** The result for one partition. */
 export interface PartitionReassignmentResult {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** Names partitions of a topic. */
+/** A selection of one topic's partitions. */
 export interface TopicPartitions {
   /** Topic name. */
   topic: string;
-  /** From 0; empty means all. */
+  /** Partition numbers, starting at 0; empty means all. */
   partitions: number[];
 }
 
-/** Asks for reassignments under way. */
+/** Requests the ongoing reassignments. */
 export interface ListPartitionReassignmentsRequest {
-  /** Only of these; empty means all. */
+  /** The partitions to report on; empty means all. */
   topics: TopicPartitions[];
 }
 
-/** Reassignments under way. */
+/** The ongoing reassignments. */
 export interface ListPartitionReassignmentsResponse {
-  /** By topic and partition. */
+  /** Sorted by topic and partition. */
   reassignments: OngoingReassignment[];
 }
 
-/** A reassignment under way. */
+/** An ongoing reassignment. */
 export interface OngoingReassignment {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** All broker ids that hold a replica now, those coming and those going included. */
+  /** Broker ids of all current replicas, including those being added and removed. */
   replicas: number[];
-  /** Those that are coming. */
+  /** The replicas being added. */
   addingReplicas: number[];
-  /** Those that go when all that are coming are in sync. */
+  /** The replicas that will be removed once all added replicas are in sync. */
   removingReplicas: number[];
 }
 
-/** Asks for elections. */
+/** Requests leader elections. */
 export interface ElectLeadersRequest {
-  /** Which election. */
+  /** The type of leader election. */
   type: ElectionType;
-  /** Of these partitions; empty means all. */
+  /** The partitions to elect leaders for; empty means all. */
   topics: TopicPartitions[];
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** What became of each. */
+/** The result for each partition. */
 export interface ElectLeadersResponse {
-  /** Of every partition named; without names, of those that changed or failed. */
+  /** One result per requested partition. If the request named none, only partitions that changed or failed are listed. */
   results: ElectLeadersResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
-/** What became of one. */
+/** The result for one partition. */
 export interface ElectLeadersResult {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Broker id of the leader now, or -1. */
+  /** Broker id of the current leader, or -1. */
   leader: number;
   /**
    * ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE,
@@ -542,15 +537,15 @@ export interface ElectLeadersResult {
   error: Error | undefined;
 }
 
-/** Asks how far replicas are. */
+/** Requests the replication progress of partitions. */
 export interface DescribeReplicasRequest {
-  /** Of these partitions; empty means all. */
+  /** The partitions to describe; empty means all. */
   topics: TopicPartitions[];
 }
 
-/** How far replicas are. */
+/** The replication progress of each partition. */
 export interface DescribeReplicasResponse {
-  /** By topic and partition. */
+  /** Sorted by topic and partition. */
   results: DescribeReplicasResult[];
 }
 
@@ -558,17 +553,17 @@ export interface DescribeReplicasResponse {
 export interface DescribeReplicasResult {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Broker id of the leader that answered, or -1. */
+  /** Broker id of the leader that responded, or -1. */
   leader: number;
-  /** Its leader epoch. */
+  /** The leader's epoch. */
   leaderEpoch: number;
-  /** First offset that the leader has. */
+  /** The leader's log start offset. */
   logStartOffset: number;
-  /** First offset that is not committed. */
+  /** The first uncommitted offset. */
   highWatermark: number;
-  /** First offset that the leader does not have. */
+  /** The leader's log end offset: the offset of the next record. */
   logEndOffset: number;
   /** In the order of the partition's replicas. */
   replicas: ReplicaState[];
@@ -576,188 +571,191 @@ export interface DescribeReplicasResult {
   error:
     | Error
     | undefined;
-  /** How the partition follows its source; absent where it is no mirror. */
+  /** Mirroring progress; absent unless the partition is a mirror. */
   mirror?:
     | MirrorProgress
     | undefined;
-  /** Bytes in the leader's log; absent where they are unknown. */
+  /** Size of the leader's log in bytes; absent if unknown. */
   sizeBytes?:
     | number
     | undefined;
   /**
-   * Why the partition takes no records although it can be read: the disk of its leader is full. Absent if it does, and
-   * with `error`.
+   * Set if the partition is readable but rejects writes because its leader's disk is full. Absent if it accepts writes,
+   * or if `error` is set.
    */
   writeError?: Error | undefined;
 }
 
-/** How far a mirror partition is, as its leader knows it. */
+/** The progress of a mirror partition, as seen by its leader. */
 export interface MirrorProgress {
-  /** High watermark at the source as last heard; -1 if it has not answered. */
+  /** The source's last known high watermark; -1 if the source has not responded. */
   sourceEndOffset: number;
-  /** Records that the source has and the mirror has not; -1 if unknown. */
+  /** Number of records by which the mirror lags behind the source; -1 if unknown. */
   lag: number;
-  /** Milliseconds since the mirror last had everything that the source had; 0 while it has, -1 if it never had. */
+  /** Milliseconds since the mirror was last caught up with the source; 0 while it is caught up, -1 if it never was. */
   lagMs: number;
-  /** What keeps it from following; absent if nothing does. */
+  /** The error that is blocking mirroring, if any. */
   error: Error | undefined;
 }
 
-/** A replica, as its leader knows it. */
+/** The state of a replica, as seen by the partition's leader. */
 export interface ReplicaState {
-  /** Where it is. */
+  /** The broker that hosts the replica. */
   brokerId: number;
-  /** First offset that it does not have on disk; -1 if it has not spoken to this leader. */
+  /** The first offset that the replica does not have on disk; -1 if it has not contacted this leader. */
   logEndOffset: number;
-  /** Records that the leader has and it has not; -1 if unknown. */
+  /** Number of records by which the replica lags behind the leader; -1 if unknown. */
   lag: number;
-  /** Milliseconds since it last had everything that the leader had; 0 for the leader, -1 if never. */
+  /** Milliseconds since the replica was last caught up with the leader; 0 for the leader, -1 if it never was. */
   caughtUpMs: number;
-  /** In sync. */
+  /** Whether the replica is in the ISR. */
   inSync: boolean;
 }
 
-/** Asks for a broker to be emptied. */
+/** Starts or cancels the decommissioning of a broker. */
 export interface DecommissionBrokerRequest {
-  /** node.id. */
+  /** The broker's node.id. */
   brokerId: number;
-  /** Take it back: the broker may get replicas again, and moves under way are cancelled. */
+  /** Cancel the decommissioning: the broker can be assigned replicas again, and ongoing moves are cancelled. */
   cancel: boolean;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** How far it is. */
+/** The progress of the decommissioning. */
 export interface DecommissionBrokerResponse {
   /** Partitions that still have a replica on the broker. */
   remainingPartitions: number;
-  /** Partitions that cannot leave it, because no other broker may take a replica; each with the reason. */
+  /** Partitions that cannot be moved because no other broker can take the replica, each with the reason. */
   stuck: PartitionReassignmentResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
-/** Asks for a broker to be forgotten. */
+/** Requests the removal of a broker's registration. */
 export interface UnregisterBrokerRequest {
-  /** node.id. */
+  /** The broker's node.id. */
   brokerId: number;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
 /**
- * It is forgotten. INVALID_REQUEST while it runs or holds replicas, BROKER_ID_NOT_REGISTERED if
- * there is none.
+ * The broker is unregistered. The call fails with INVALID_REQUEST while the broker is running or hosts replicas, and
+ * with BROKER_ID_NOT_REGISTERED if it is unknown.
  */
 export interface UnregisterBrokerResponse {
-  /** Metadata at or past this offset shows the change, on any node. */
+  /** The change is visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
-/** Asks about the quorum. */
+/** Requests a description of the controller quorum. */
 export interface DescribeQuorumRequest {
 }
 
-/** The quorum. */
+/** The state of the controller quorum. */
 export interface DescribeQuorumResponse {
   /** The cluster's id. */
   clusterId: string;
   /** Node id of the leader. */
   leaderId: number;
-  /** Raft term, Kafka's leader epoch. */
+  /** The Raft term, which Kafka calls the leader epoch. */
   leaderEpoch: number;
-  /** First log offset that is not committed. Offsets here are those of the Raft log, not metadata offsets. */
+  /** The first uncommitted log offset. Offsets in this message are Raft log offsets, not metadata offsets. */
   highWatermark: number;
   /** Last log offset in the leader's newest snapshot; 0 if there is none. */
   snapshotOffset: number;
-  /** Those who vote. */
+  /** The voting controllers. */
   voters: QuorumReplica[];
-  /** Those who follow without a vote. */
+  /** The controllers that replicate the log without voting. */
   observers: QuorumReplica[];
 }
 
-/** A controller, as the quorum's leader knows it. */
+/** A controller, as seen by the quorum leader. */
 export interface QuorumReplica {
-  /** node.id. */
+  /** The controller's node.id. */
   id: number;
-  /** Names its metadata directory: a controller with a new disk is another voter. A UUID in base64url. */
+  /** The id of its metadata directory, a UUID in base64url. A controller with a new disk counts as a different voter. */
   directoryId: string;
-  /** Where the other controllers reach it. */
+  /** The host at which the other controllers reach it. */
   host: string;
-  /** Where the other controllers reach it. */
+  /** The port at which the other controllers reach it. */
   port: number;
-  /** First log offset that it does not have on disk; -1 if unknown. */
+  /** The first log offset that the controller does not have on disk; -1 if unknown. */
   logEndOffset: number;
-  /** Entries that the leader has and it has not; -1 if unknown. */
+  /** Number of entries by which it lags behind the leader; -1 if unknown. */
   lag: number;
   /** Milliseconds since the leader last heard from it; 0 for the leader, -1 if never. */
   lastContactMs: number;
 }
 
-/** Asks for another voter. */
+/** Requests the addition of a voter. */
 export interface AddVoterRequest {
-  /** Its node.id. */
+  /** The controller's node.id. */
   id: number;
   /**
-   * Its directory id, which it prints when its disk is formatted and DescribeQuorum lists; empty means
-   * the observer of that id that is there now.
+   * The controller's directory id, which it prints when its disk is formatted and which DescribeQuorum lists. Empty
+   * means the current observer with this node.id.
    */
   directoryId: string;
-  /** Where the other controllers reach it; empty means where it says itself. */
+  /** The host at which the other controllers reach it; empty means its advertised address. */
   host: string;
-  /** Where the other controllers reach it. */
+  /** The port at which the other controllers reach it. */
   port: number;
-  /** How long to wait for it to catch up and for the change, in milliseconds; 0 means 30,000. */
+  /** How long to wait for the controller to catch up and for the change to commit, in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** It votes. DUPLICATE_VOTER if it did already. */
+/** The controller is now a voter. The call fails with DUPLICATE_VOTER if it already was. */
 export interface AddVoterResponse {
 }
 
-/** Asks for a voter less. */
+/** Requests the removal of a voter. */
 export interface RemoveVoterRequest {
-  /** Its node.id. */
+  /** The controller's node.id. */
   id: number;
-  /** Its directory id; empty means whichever voter has that node.id. */
+  /** The controller's directory id; empty means the voter with this node.id. */
   directoryId: string;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** It votes no more. VOTER_NOT_FOUND if it did not; INVALID_REQUEST for the last one. */
+/**
+ * The controller is no longer a voter. The call fails with VOTER_NOT_FOUND if it was not one, and with INVALID_REQUEST
+ * if it is the last voter.
+ */
 export interface RemoveVoterResponse {
 }
 
-/** Asks for another leader of the quorum. */
+/** Requests a transfer of quorum leadership. */
 export interface TransferQuorumLeadershipRequest {
-  /** node.id of the voter that is to lead; -1 means the one that is furthest. */
+  /** The node.id of the new leader; -1 means the most up-to-date voter. */
   to: number;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** It leads, or has at least been told to. */
+/** The target voter has become the leader, or has at least been asked to. */
 export interface TransferQuorumLeadershipResponse {
-  /** node.id of the leader now. */
+  /** The node.id of the current leader. */
   leaderId: number;
 }
 
-/** Asks about features. */
+/** Requests the feature levels. */
 export interface DescribeFeaturesRequest {
 }
 
-/** Features. */
+/** The cluster's features. */
 export interface DescribeFeaturesResponse {
-  /** By name. */
+  /** Sorted by name. */
   features: Feature[];
 }
 
 /** A feature. */
 export interface Feature {
-  /** Its name: `metadata.version` and others. */
+  /** Feature name, such as `metadata.version`. */
   name: string;
-  /** Its level now; 0 means off. */
+  /** The current level; 0 means disabled. */
   level: number;
   /** Lowest level that the active controller supports. */
   minSupported: number;
@@ -765,29 +763,32 @@ export interface Feature {
   maxSupported: number;
 }
 
-/** Asks for other levels. */
+/** Requests changes to feature levels. */
 export interface UpdateFeaturesRequest {
-  /** All or none. */
+  /** The updates, which are applied atomically. */
   updates: FeatureUpdate[];
-  /** Check everything and change nothing. */
+  /** Validate the request without applying it. */
   validateOnly: boolean;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** Another level of a feature. */
+/** A change to one feature's level. */
 export interface FeatureUpdate {
-  /** Its name. */
+  /** Feature name. */
   name: string;
-  /** The level wanted; 0 means off. */
+  /** The new level; 0 means disabled. */
   level: number;
-  /** Allow a lower level than now. */
+  /** Allow a level below the current one. */
   allowDowngrade: boolean;
 }
 
-/** They hold. FEATURE_UPDATE_FAILED if a node does not support a level, or for a downgrade that was not allowed. */
+/**
+ * The new levels are in effect. The call fails with FEATURE_UPDATE_FAILED if a node does not support a level, or if a
+ * downgrade was not allowed.
+ */
 export interface UpdateFeaturesResponse {
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
@@ -795,59 +796,59 @@ export interface UpdateFeaturesResponse {
 export interface AlterMirrorsRequest {
   /** Name of the link. */
   link: string;
-  /** Names in this cluster; empty: all topics of the link. FOLLOW needs them. */
+  /** Topic names in this cluster; empty means all topics of the link. Required for FOLLOW. */
   topics: string[];
-  /** What to do. */
+  /** The action to take. */
   action: MirrorAction;
-  /** How long to wait, in milliseconds; 0 means 30,000. */
+  /** Timeout in milliseconds; 0 means 30,000. */
   timeoutMs: number;
 }
 
-/** What became of each topic. */
+/** The result for each topic. */
 export interface AlterMirrorsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: AlterMirrorsResult[];
-  /** Metadata at or past this offset shows the changes, on any node. */
+  /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
 }
 
-/** What became of one topic. */
+/** The result for one topic. */
 export interface AlterMirrorsResult {
-  /** Its name. */
+  /** Topic name. */
   topic: string;
-  /** UNKNOWN_TOPIC_OR_PARTITION; INVALID_REQUEST where the topic is in another state; absent on success. */
+  /** Absent on success. UNKNOWN_TOPIC_OR_PARTITION, or INVALID_REQUEST if the topic's state does not allow the action. */
   error: Error | undefined;
 }
 
-/** Asks for links and mirror topics. */
+/** Requests links and mirror topics. */
 export interface DescribeMirrorsRequest {
-  /** Names of links; empty: all. */
+  /** Link names; empty means all. */
   links: string[];
 }
 
-/** Links and topics. */
+/** The requested links and their topics. */
 export interface DescribeMirrorsResponse {
-  /** In order of names. */
+  /** Sorted by name. */
   links: MirrorLink[];
-  /** In order of names; also promoted topics of links that are gone, where all links are asked for. */
+  /** Sorted by name. If all links were requested, this includes promoted topics of deleted links. */
   topics: MirrorTopic[];
 }
 
 /** A link to another cluster. */
 export interface MirrorLink {
-  /** Its name. */
+  /** Link name. */
   name: string;
-  /** As it was set. It holds no secrets: those are in files. */
+  /** The configuration as it was set. It contains no secrets, which are kept in files. */
   configs: { [key: string]: string };
-  /** Broker that looks for new topics, settings and group positions; -1 while none serves. */
+  /** The broker that polls the source for new topics, configuration and group offsets; -1 if no broker is available. */
   coordinatorId: number;
-  /** Id of the other cluster; empty until it has answered. */
+  /** Id of the source cluster; empty until it has responded. */
   sourceClusterId: string;
-  /** What was wrong at the coordinator's last look at the other cluster; empty if nothing was. */
+  /** Problems found in the coordinator's last poll of the source cluster; empty if there were none. */
   problems: string[];
   /**
-   * Milliseconds since the look whose committed offsets are all copied: later commits may not be here. -1: none yet, or
-   * the link copies none.
+   * Milliseconds since the last poll whose committed offsets were all copied. Later commits may be missing in this
+   * cluster. -1 if there has been no such poll, or if the link does not copy offsets.
    */
   commitsAgeMs?: number | undefined;
 }
@@ -859,68 +860,71 @@ export interface MirrorLink_ConfigsEntry {
 
 /** A topic that is, or was, a mirror. */
 export interface MirrorTopic {
-  /** Its name in this cluster. */
+  /** The topic's name in this cluster. */
   topic: string;
-  /** Its id in this cluster. */
+  /** The topic's id in this cluster. */
   topicId: string;
-  /** What it follows, or followed. */
+  /** The topic's current or former source. */
   source:
     | MirrorSource
     | undefined;
-  /** Whether it does now. */
+  /** The mirroring state. */
   state: MirrorState;
-  /** One for each partition, from 0. */
+  /** One entry per partition, starting at 0. */
   partitions: MirrorPartition[];
 }
 
-/** What is remembered of a mirror partition. */
+/** The stored state of a mirror partition. */
 export interface MirrorPartition {
-  /** The source's leader epochs and where their first batches begin here, the oldest first; the newest 32. */
+  /** The source's 32 most recent leader epochs, oldest first, each with the offset of its first batch in this partition. */
   sourceEpochs: SourceEpoch[];
-  /** The leader epoch in which it first took records of producers after it was promoted; -1: it was not. */
+  /** The leader epoch in which the partition first accepted writes after its promotion; -1 if it has not been promoted. */
   promotedLeaderEpoch: number;
-  /** Where it was last cut because the source had other records; -1: never. */
+  /** The offset to which the partition was last truncated because it diverged from the source; -1 if never. */
   cutOffset: number;
-  /** Where it ended before that cut; -1: never. */
+  /** The log end offset before that truncation; -1 if never truncated. */
   cutEndOffset: number;
-  /** The leader epoch that began with that cut: tells two cuts apart. -1: never. */
+  /**
+   * The leader epoch that started with that truncation, which distinguishes one truncation from another; -1 if never
+   * truncated.
+   */
   cutLeaderEpoch?: number | undefined;
 }
 
 /** A leader epoch of the source. */
 export interface SourceEpoch {
-  /** As batch headers have it there. */
+  /** The epoch, as it appears in the source's batch headers. */
   leaderEpoch: number;
-  /** Of the first batch of that epoch. */
+  /** Offset of the epoch's first batch. */
   startOffset: number;
 }
 
-/** Asks for quotas. */
+/** Requests client quotas. */
 export interface DescribeClientQuotasRequest {
-  /** Only quotas whose entity matches all of these; empty: all quotas. */
+  /** Return only quotas whose entity matches all of these filters; empty means all quotas. */
   filters: ClientQuotaFilter[];
-  /** Only those whose entity has no parts but the ones filtered for. */
+  /** Return only entities that have no components other than those in the filters. */
   strict: boolean;
 }
 
-/** Matches one part of an entity. */
+/** Matches one component of a quota entity. */
 export interface ClientQuotaFilter {
-  /** `user`, `client-id` or `ip`. INVALID_REQUEST for another one, or one that is given twice. */
+  /** `user`, `client-id` or `ip`. Any other type, or a repeated one, is INVALID_REQUEST. */
   entityType: string;
   match?: { $case: "name"; name: string } | { $case: "default"; default: boolean } | undefined;
 }
 
-/** Quotas. */
+/** The matching quotas. */
 export interface DescribeClientQuotasResponse {
-  /** One for each entity. */
+  /** One entry per entity. */
   quotas: ClientQuota[];
 }
 
 /** The quotas of one entity. */
 export interface ClientQuota {
-  /** A user, a client id, both, or an address. */
+  /** A user, a client id, both, or an IP address. */
   entity: ClientQuotaEntityPart[];
-  /** By key, as in CONFIG_RESOURCE_TYPE_CLIENT_QUOTA. */
+  /** Quota values by key; see CONFIG_RESOURCE_TYPE_CLIENT_QUOTA. */
   values: { [key: string]: number };
 }
 
@@ -929,37 +933,37 @@ export interface ClientQuota_ValuesEntry {
   value: number;
 }
 
-/** One part of an entity. */
+/** One component of a quota entity. */
 export interface ClientQuotaEntityPart {
   /** `user`, `client-id` or `ip`. */
   entityType: string;
-  /** Absent: the default of all that have no quota of their own. */
+  /** Absent for the default, which applies to entities without a quota of their own. */
   name?: string | undefined;
 }
 
-/** Asks what is in log directories. */
+/** Requests the contents of log directories. */
 export interface DescribeLogDirsRequest {
-  /** Of these brokers; empty means all. */
+  /** The brokers to query; empty means all. */
   brokerIds: number[];
-  /** Logs of these topics alone; empty means all. */
+  /** The topics whose logs to list; empty means all. */
   topics: string[];
-  /** Return `cleanup` instead of `log_dirs`, which does not read the disk. `topics` is ignored. Default: false. */
+  /** Return `cleanup` instead of `log_dirs`, without reading the disk. `topics` is ignored. Default: false. */
   cleanupOnly?: boolean | undefined;
 }
 
-/** What is in log directories. */
+/** The log directories of each broker. */
 export interface DescribeLogDirsResponse {
-  /** By broker id. */
+  /** Sorted by broker id. */
   brokers: BrokerLogDirs[];
 }
 
 /** The log directories of a broker. */
 export interface BrokerLogDirs {
-  /** Which broker. */
+  /** Broker id. */
   brokerId: number;
   /** In the order of log.dirs. */
   logDirs: LogDir[];
-  /** Why it has not answered; absent on success. */
+  /** Why the broker did not respond; absent on success. */
   error:
     | Error
     | undefined;
@@ -979,7 +983,7 @@ export interface StalledCleanup {
   task: string;
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /** Milliseconds without progress, counted at most from the start of the broker. */
   stalledMs: number;
@@ -989,19 +993,19 @@ export interface StalledCleanup {
 
 /** A log directory. */
 export interface LogDir {
-  /** Path at the broker. */
+  /** The directory's path on the broker. */
   path: string;
-  /** Bytes of the disk that it is on; absent where they are unknown. */
+  /** Capacity of the underlying disk in bytes; absent if unknown. */
   totalBytes?:
     | number
     | undefined;
-  /** Those of them that are free for the broker. */
+  /** Free bytes on that disk that the broker can use. */
   usableBytes?:
     | number
     | undefined;
-  /** By topic and partition. */
+  /** Sorted by topic and partition. */
   replicas: LogDirReplica[];
-  /** It gets no new logs (cordoned.log.dirs). */
+  /** No new logs are placed in the directory (cordoned.log.dirs). */
   isCordoned: boolean;
 }
 
@@ -1009,41 +1013,41 @@ export interface LogDir {
 export interface LogDirReplica {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Bytes of the disk that it takes. */
+  /** Disk usage of the log in bytes. */
   sizeBytes: number;
-  /** It is being copied here, and in use in another directory. */
+  /** The log is being copied to this directory; the active copy is in another one. */
   isFuture: boolean;
 }
 
-/** Asks for logs to be moved to other directories. */
+/** Requests that logs be moved to other directories. */
 export interface AlterReplicaLogDirsRequest {
-  /** The replicas. */
+  /** The replicas to move. */
   replicas: ReplicaLogDir[];
 }
 
-/** Where a replica's log is to be. */
+/** The target directory for a replica's log. */
 export interface ReplicaLogDir {
   /** Topic name. */
   topic: string;
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Which of its replicas. */
+  /** The broker that hosts the replica. */
   brokerId: number;
   /** One of the broker's log.dirs. */
   logDir: string;
 }
 
-/** Which moves have begun. */
+/** Reports which moves have started. */
 export interface AlterReplicaLogDirsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: AlterReplicaLogDirsResult[];
 }
 
-/** What has become of one. */
+/** The result for one replica. */
 export interface AlterReplicaLogDirsResult {
-  /** As asked. */
+  /** The replica and directory from the request. */
   replica:
     | ReplicaLogDir
     | undefined;
@@ -7210,15 +7214,15 @@ export const AlterReplicaLogDirsResult = {
 };
 
 /**
- * Changing and describing what is configured. Served everywhere; gateways and brokers pass
- * changes on to the active controller and answer when they are committed.
+ * Manages topics, configuration and the cluster. Every node serves it. Gateways and brokers forward changes to the
+ * active controller and respond once they are committed.
  */
 export type AdminServiceDefinition = typeof AdminServiceDefinition;
 export const AdminServiceDefinition = {
   name: "AdminService",
   fullName: "barnabas.v1.AdminService",
   methods: {
-    /** Creates topics. Each stands or falls alone. */
+    /** Creates topics. Each succeeds or fails independently. */
     createTopics: {
       name: "CreateTopics",
       requestType: CreateTopicsRequest,
@@ -7236,7 +7240,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Raises partition counts. Keys hash to other partitions afterwards; existing records stay. */
+    /** Increases partition counts. Keys then hash to different partitions; existing records are not moved. */
     createPartitions: {
       name: "CreatePartitions",
       requestType: CreatePartitionsRequest,
@@ -7254,7 +7258,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Sets and removes single configuration entries (KIP-339). */
+    /** Sets and removes individual configuration entries (KIP-339). */
     incrementalAlterConfigs: {
       name: "IncrementalAlterConfigs",
       requestType: IncrementalAlterConfigsRequest,
@@ -7263,7 +7267,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists quotas of callers (KIP-546). IncrementalAlterConfigs changes them, on resources of type CLIENT_QUOTA. */
+    /** Lists client quotas (KIP-546). To change them, use IncrementalAlterConfigs on resources of type CLIENT_QUOTA. */
     describeClientQuotas: {
       name: "DescribeClientQuotas",
       requestType: DescribeClientQuotasRequest,
@@ -7273,8 +7277,8 @@ export const AdminServiceDefinition = {
       options: {},
     },
     /**
-     * Lists tenants with what they have and use: to their own users, and to principals that may describe the cluster.
-     * RESOURCE_NOT_FOUND for one that is not there.
+     * Lists tenants with their resources and usage. A tenant is visible to its own users and to principals that may
+     * describe the cluster. Returns RESOURCE_NOT_FOUND for an unknown tenant.
      */
     describeTenants: {
       name: "DescribeTenants",
@@ -7285,8 +7289,8 @@ export const AdminServiceDefinition = {
       options: {},
     },
     /**
-     * Changes which brokers hold a partition's replicas, or cancels such a change (KIP-455). Answers when
-     * the change has begun; ListPartitionReassignments says which are under way.
+     * Starts or cancels the reassignment of a partition's replicas to other brokers (KIP-455). Responds once the
+     * reassignment has started; use ListPartitionReassignments to track it.
      */
     alterPartitionReassignments: {
       name: "AlterPartitionReassignments",
@@ -7296,7 +7300,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists the reassignments under way. */
+    /** Lists ongoing reassignments. */
     listPartitionReassignments: {
       name: "ListPartitionReassignments",
       requestType: ListPartitionReassignmentsRequest,
@@ -7305,7 +7309,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Gives leaderships back to preferred leaders, or lets a replica lead that may miss records (KIP-460). */
+    /** Runs a preferred leader election, or an unclean election of a replica that may be missing records (KIP-460). */
     electLeaders: {
       name: "ElectLeaders",
       requestType: ElectLeadersRequest,
@@ -7314,7 +7318,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Tells how far each replica of a partition is, as the partition's leader knows it. */
+    /** Reports the replication progress of each replica, as seen by the partition's leader. */
     describeReplicas: {
       name: "DescribeReplicas",
       requestType: DescribeReplicasRequest,
@@ -7324,8 +7328,8 @@ export const AdminServiceDefinition = {
       options: {},
     },
     /**
-     * Moves all replicas away from a broker and keeps new ones off it, or takes that back. Repeat it to
-     * see what is left; when nothing is, stop the broker and unregister it.
+     * Moves all replicas off a broker and excludes it from new placements, or cancels that. Repeat the call to see how
+     * many partitions remain. When none do, stop the broker and unregister it.
      */
     decommissionBroker: {
       name: "DecommissionBroker",
@@ -7335,7 +7339,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Forgets a broker that does not run and holds no replicas. */
+    /** Removes the registration of a stopped broker that hosts no replicas. */
     unregisterBroker: {
       name: "UnregisterBroker",
       requestType: UnregisterBrokerRequest,
@@ -7344,7 +7348,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Describes the Raft quorum of the controllers, as its leader knows it (KIP-595). */
+    /** Describes the controllers' Raft quorum, as seen by its leader (KIP-595). */
     describeQuorum: {
       name: "DescribeQuorum",
       requestType: DescribeQuorumRequest,
@@ -7354,8 +7358,8 @@ export const AdminServiceDefinition = {
       options: {},
     },
     /**
-     * Makes a voter of a controller that runs and follows as an observer (KIP-853). Answers when the
-     * change is committed. One change at a time: REQUEST_TIMED_OUT when the new voter does not catch up.
+     * Promotes a running observer controller to a voter (KIP-853). Responds once the change is committed. Only one change
+     * can be in progress at a time. Fails with REQUEST_TIMED_OUT if the new voter does not catch up.
      */
     addVoter: {
       name: "AddVoter",
@@ -7365,7 +7369,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Takes a voter's vote away (KIP-853). Answers when the change is committed. */
+    /** Removes a voter from the quorum (KIP-853). Responds once the change is committed. */
     removeVoter: {
       name: "RemoveVoter",
       requestType: RemoveVoterRequest,
@@ -7374,7 +7378,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Hands the lead of the quorum to another voter. */
+    /** Transfers leadership of the quorum to another voter. */
     transferQuorumLeadership: {
       name: "TransferQuorumLeadership",
       requestType: TransferQuorumLeadershipRequest,
@@ -7383,7 +7387,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists features, their levels, and what every node supports (KIP-584). */
+    /** Lists features, their current levels, and the levels that all nodes support (KIP-584). */
     describeFeatures: {
       name: "DescribeFeatures",
       requestType: DescribeFeaturesRequest,
@@ -7392,7 +7396,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Raises or lowers levels of features. */
+    /** Upgrades or downgrades feature levels. */
     updateFeatures: {
       name: "UpdateFeatures",
       requestType: UpdateFeaturesRequest,
@@ -7402,8 +7406,8 @@ export const AdminServiceDefinition = {
       options: {},
     },
     /**
-     * Promotes, pauses or resumes mirror topics, or makes topics follow their promoted mirrors. Links themselves are
-     * configurations: IncrementalAlterConfigs with the type MIRROR. docs/protocols/mirroring.md has the rules.
+     * Promotes, pauses or resumes mirror topics, or makes topics follow their promoted mirrors. To manage the links
+     * themselves, use IncrementalAlterConfigs with the type MIRROR. See docs/protocols/mirroring.md for the rules.
      */
     alterMirrors: {
       name: "AlterMirrors",
@@ -7413,7 +7417,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists links to other clusters and the topics that are mirrored over them. DescribeReplicas tells their lag. */
+    /** Lists links to other clusters and the topics mirrored over them. DescribeReplicas reports their lag. */
     describeMirrors: {
       name: "DescribeMirrors",
       requestType: DescribeMirrorsRequest,
@@ -7422,7 +7426,7 @@ export const AdminServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists the log directories of brokers, with what each log takes of the disk (KIP-113, KIP-827). */
+    /** Lists the log directories of brokers, with the disk usage of each log (KIP-113, KIP-827). */
     describeLogDirs: {
       name: "DescribeLogDirs",
       requestType: DescribeLogDirsRequest,
@@ -7432,8 +7436,8 @@ export const AdminServiceDefinition = {
       options: {},
     },
     /**
-     * Moves logs between the directories of their brokers, in the background, while they are used (KIP-113). A replica that
-     * its broker does not have yet will be made in the directory. DescribeLogDirs tells where logs are.
+     * Moves logs between a broker's directories in the background, while they stay online (KIP-113). A replica that the
+     * broker does not host yet will be created in the given directory. DescribeLogDirs reports where logs are.
      */
     alterReplicaLogDirs: {
       name: "AlterReplicaLogDirs",

@@ -8,37 +8,37 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 
-/** A step of the client. */
+/** A client message of the SCRAM exchange. */
 export interface AuthenticateRequest {
-  /** SCRAM-SHA-256 or SCRAM-SHA-512; in both steps. */
+  /** SCRAM-SHA-256 or SCRAM-SHA-512. Required in both steps. */
   mechanism: string;
   /** The client-first-message, then the client-final-message. */
   message: string;
-  /** In the second step what the server gave as `state` in the first, unchanged; else empty. */
+  /** Empty in the first step. In the second, the unchanged `state` from the first response. */
   state: string;
 }
 
-/** A step of the server. */
+/** A server message of the SCRAM exchange. */
 export interface AuthenticateResponse {
-  /** The server-first-message, then the server-final-message, by which the client knows the server. */
+  /** The server-first-message, then the server-final-message, with which the client authenticates the server. */
   message: string;
-  /** After the first step: to be sent with the second, within 30 seconds, to any node of the cluster. */
+  /** Set after the first step. Send it with the second step within 30 seconds, to any node of the cluster. */
   state: string;
-  /** After the second step: what to send as `authorization: Bearer TOKEN`. */
+  /** Set after the second step: the token to send as `authorization: Bearer TOKEN`. */
   token: string;
-  /** After the second step: how long the token holds, in milliseconds. */
+  /** Set after the second step: the token's lifetime in milliseconds. */
   lifetimeMs: number;
 }
 
-/** Asks for users. */
+/** Requests a list of users. */
 export interface DescribeUsersRequest {
-  /** By name; empty for all. */
+  /** User names; empty means all. */
   names: string[];
 }
 
-/** Users. */
+/** The requested users. */
 export interface DescribeUsersResponse {
-  /** By name. Users without credentials are left out. */
+  /** Sorted by name. Users without credentials are omitted. */
   users: User[];
 }
 
@@ -46,15 +46,15 @@ export interface DescribeUsersResponse {
 export interface User {
   /** Name, as in the principal `User:name`. */
   name: string;
-  /** One for each mechanism. */
+  /** One credential per mechanism. */
   credentials: UserCredential[];
 }
 
-/** What may be told of a credential. */
+/** The non-secret properties of a credential. */
 export interface UserCredential {
   /** SCRAM-SHA-256 or SCRAM-SHA-512. */
   mechanism: string;
-  /** How often the password is hashed. */
+  /** The iteration count of the password hash. */
   iterations: number;
 }
 
@@ -406,8 +406,8 @@ export const UserCredential = {
 };
 
 /**
- * Proving who one is without sending a password, and the users that may. Served by gateways and brokers. Clients that
- * have a password or a token may as well send it with each call, as `authorization: Basic …` or `Bearer …`.
+ * Authenticates clients without sending their password, and lists users. Served by gateways and brokers. Alternatively,
+ * a client can send a password or token with each call, as `authorization: Basic …` or `Bearer …`.
  */
 export type AuthenticationServiceDefinition = typeof AuthenticationServiceDefinition;
 export const AuthenticationServiceDefinition = {
@@ -415,8 +415,9 @@ export const AuthenticationServiceDefinition = {
   fullName: "barnabas.v1.AuthenticationService",
   methods: {
     /**
-     * One step of SCRAM (RFC 5802). The second ends in a token for `authorization: Bearer …` at every node of the
-     * cluster. Needs no credentials. Errors: SASL_AUTHENTICATION_FAILED, UNSUPPORTED_SASL_MECHANISM.
+     * Performs one step of SCRAM (RFC 5802). The second step returns a token that every node of the cluster accepts in
+     * `authorization: Bearer …`. The call itself requires no credentials. Errors: SASL_AUTHENTICATION_FAILED,
+     * UNSUPPORTED_SASL_MECHANISM.
      */
     authenticate: {
       name: "Authenticate",
@@ -426,7 +427,7 @@ export const AuthenticationServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists users with SCRAM credentials, without the credentials. */
+    /** Lists the users that have SCRAM credentials, without revealing the credentials. */
     describeUsers: {
       name: "DescribeUsers",
       requestType: DescribeUsersRequest,

@@ -7,23 +7,23 @@
 /* eslint-disable */
 import _m0 from "protobufjs/minimal.js";
 
-/** Asks for all access rules. */
+/** Requests all ACLs. */
 export interface DescribeAclsRequest {
 }
 
-/** Access rules. */
+/** The cluster's ACLs. */
 export interface DescribeAclsResponse {
   /** In no particular order. */
   rules: AccessRule[];
 }
 
-/** A rule, in Kafka's words. */
+/** An ACL, in Kafka's terms. */
 export interface AccessRule {
   /** TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID. */
   resourceType: string;
   /** LITERAL or PREFIXED. */
   patternType: string;
-  /** A name, the beginning of names, or `*` for all with LITERAL. The cluster is called kafka-cluster. */
+  /** A name, a name prefix, or `*` with LITERAL to match all. The cluster resource is named kafka-cluster. */
   resourceName: string;
   /** `User:name`, or `User:*` for everyone. */
   principal: string;
@@ -31,15 +31,15 @@ export interface AccessRule {
   host: string;
   /** READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, CLUSTER_ACTION, DESCRIBE_CONFIGS, ALTER_CONFIGS or ALL. */
   operation: string;
-  /** False: the rule denies. Denials win. */
+  /** True allows and false denies. Deny ACLs take precedence. */
   allow: boolean;
 }
 
-/** Asks about one action. */
+/** Describes the access to check. */
 export interface ExplainAccessRequest {
-  /** `User:name`. */
+  /** The principal, as `User:name`. */
   principal: string;
-  /** The client's address; empty: one that only rules for `*` match. */
+  /** The client's address. If empty, only ACLs for host `*` match. */
   host: string;
   /** As in AccessRule, but not ALL. */
   operation: string;
@@ -49,15 +49,15 @@ export interface ExplainAccessRequest {
   resourceName: string;
 }
 
-/** What is decided, and why. */
+/** The authorization decision and its reason. */
 export interface ExplainAccessResponse {
-  /** Whether the action is allowed. */
+  /** Whether the operation is allowed. */
   allowed: boolean;
-  /** The rule that decides; absent if none matches. */
+  /** The deciding ACL; absent if none matches. */
   rule:
     | AccessRule
     | undefined;
-  /** In words. */
+  /** A human-readable explanation. */
   reason: string;
 }
 
@@ -410,7 +410,7 @@ export const ExplainAccessResponse = {
 };
 
 /**
- * Who may do what. Rules are changed with AdminService/IncrementalAlterConfigs, on the resource of type ACL. Served by
+ * Inspects ACLs. To change them, use AdminService/IncrementalAlterConfigs on the resource of type ACL. Served by
  * gateways and brokers.
  */
 export type AuthorizationServiceDefinition = typeof AuthorizationServiceDefinition;
@@ -418,7 +418,7 @@ export const AuthorizationServiceDefinition = {
   name: "AuthorizationService",
   fullName: "barnabas.v1.AuthorizationService",
   methods: {
-    /** Lists the access rules. Needs Describe on the cluster. */
+    /** Lists the ACLs. Requires Describe on the cluster. */
     describeAcls: {
       name: "DescribeAcls",
       requestType: DescribeAclsRequest,
@@ -427,7 +427,10 @@ export const AuthorizationServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Says whether a principal may do something, and which rule decides. Needs Describe on the cluster. */
+    /**
+     * Reports whether a principal is authorized for an operation, and which ACL decides. Requires Describe on the
+     * cluster.
+     */
     explainAccess: {
       name: "ExplainAccess",
       requestType: ExplainAccessRequest,

@@ -8,31 +8,34 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 
-/** What is told of a token. Times are milliseconds since the Unix epoch. */
+/** The non-secret properties of a token. Times are in milliseconds since the Unix epoch. */
 export interface DelegationToken {
-  /** The user name to log in with. */
+  /** The token's id, used as the user name to authenticate. */
   tokenId: string;
-  /** Whom its calls are made for: `User:name`. */
+  /** The principal that the token authenticates as: `User:name`. */
   owner: string;
-  /** Who made it. */
+  /** The principal that created the token. */
   requester: string;
-  /** Who may renew and expire it beside its owner. */
+  /** The principals that may renew and expire the token, besides its owner. */
   renewers: string[];
-  /** When it was made. */
+  /** When the token was issued. */
   issueTimestampMs: number;
-  /** When it ends unless it is renewed. */
+  /** When the token expires unless it is renewed. */
   expiryTimestampMs: number;
-  /** When it ends at the latest. */
+  /** The time beyond which the token cannot be renewed. */
   maxTimestampMs: number;
 }
 
-/** Asks for a token. */
+/** Requests a new token. */
 export interface CreateDelegationTokenRequest {
-  /** `User:name`; empty: the caller. */
+  /** The owner, as `User:name`; empty means the caller. */
   owner: string;
-  /** `User:name` of each. */
+  /** The renewers, each as `User:name`. */
   renewers: string[];
-  /** How long it can be renewed, at most delegation.token.max.lifetime.ms, which 0 stands for. */
+  /**
+   * The maximum lifetime including renewals, in milliseconds. Limited to delegation.token.max.lifetime.ms; 0 means that
+   * limit.
+   */
   maxLifetimeMs: number;
 }
 
@@ -42,49 +45,49 @@ export interface CreateDelegationTokenResponse {
   token:
     | DelegationToken
     | undefined;
-  /** The password to log in with. It is told only here. */
+  /** The password with which to authenticate. It is returned only in this response. */
   hmac: string;
 }
 
-/** Asks for more time. */
+/** Renews a token. */
 export interface RenewDelegationTokenRequest {
   /** The token's id. */
   tokenId: string;
-  /** From now on; 0: delegation.token.expiry.time.ms. */
+  /** The new validity in milliseconds from now; 0 means delegation.token.expiry.time.ms. */
   renewPeriodMs: number;
 }
 
-/** The time that a token has now. */
+/** The token's new expiry time. */
 export interface RenewDelegationTokenResponse {
-  /** When it ends, in milliseconds since the Unix epoch. */
+  /** In milliseconds since the Unix epoch. */
   expiryTimestampMs: number;
 }
 
-/** Ends a token. */
+/** Expires a token. */
 export interface ExpireDelegationTokenRequest {
   /** The token's id. */
   tokenId: string;
-  /** From now on; 0: at once. */
+  /** Milliseconds from now until the token expires; 0 expires it immediately. */
   expiryPeriodMs: number;
-  /** Whether the token may be that of a user who has not made the caller a renewer. */
+  /** Allow expiring another user's token even if the caller is not one of its renewers. */
   anyOwner: boolean;
 }
 
-/** The time that a token has now. */
+/** The token's new expiry time. */
 export interface ExpireDelegationTokenResponse {
-  /** When it ends, in milliseconds since the Unix epoch. */
+  /** In milliseconds since the Unix epoch. */
   expiryTimestampMs: number;
 }
 
-/** Asks for tokens. */
+/** Requests a list of tokens. */
 export interface DescribeDelegationTokensRequest {
-  /** Those of all users. */
+  /** List the tokens of all users. */
   all: boolean;
 }
 
-/** Tokens. */
+/** The requested tokens. */
 export interface DescribeDelegationTokensResponse {
-  /** By owner and time. Tokens that have ended are left out. */
+  /** Sorted by owner and time. Expired tokens are omitted. */
   tokens: DelegationToken[];
 }
 
@@ -636,18 +639,18 @@ export const DescribeDelegationTokensResponse = {
 };
 
 /**
- * Credentials that a user gives to processes that work for it, so that they need not have its own: Kafka's delegation
- * tokens (KIP-48). A token's id and its HMAC are the user name and the password of a login by PLAIN or SCRAM, whose
- * caller is the token's owner. Served by gateways and brokers. The calls need a caller that is authenticated, and by no
- * such token. Errors: DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DELEGATION_TOKEN_NOT_FOUND,
- * DELEGATION_TOKEN_OWNER_MISMATCH, DELEGATION_TOKEN_EXPIRED.
+ * Kafka's delegation tokens (KIP-48), which let processes act on behalf of a user without that user's credentials. A
+ * client authenticates as the token's owner over PLAIN or SCRAM, with the token id as the user name and the HMAC as the
+ * password. Served by gateways and brokers. Callers must be authenticated, and not with a delegation token. Errors:
+ * DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DELEGATION_TOKEN_NOT_FOUND, DELEGATION_TOKEN_OWNER_MISMATCH,
+ * DELEGATION_TOKEN_EXPIRED.
  */
 export type DelegationTokenServiceDefinition = typeof DelegationTokenServiceDefinition;
 export const DelegationTokenServiceDefinition = {
   name: "DelegationTokenService",
   fullName: "barnabas.v1.DelegationTokenService",
   methods: {
-    /** Makes a token for the caller, or for another user, which needs Alter on the cluster. */
+    /** Creates a token for the caller. Creating one for another user requires Alter on the cluster. */
     createDelegationToken: {
       name: "CreateDelegationToken",
       requestType: CreateDelegationTokenRequest,
@@ -656,7 +659,7 @@ export const DelegationTokenServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lets a token hold for longer. For its owner and its renewers. */
+    /** Extends a token's validity. Allowed for its owner and its renewers. */
     renewDelegationToken: {
       name: "RenewDelegationToken",
       requestType: RenewDelegationTokenRequest,
@@ -665,7 +668,7 @@ export const DelegationTokenServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Ends a token. For its owner and its renewers; for others with Alter on the cluster. */
+    /** Expires a token. Allowed for its owner and its renewers; others require Alter on the cluster. */
     expireDelegationToken: {
       name: "ExpireDelegationToken",
       requestType: ExpireDelegationTokenRequest,
@@ -674,7 +677,10 @@ export const DelegationTokenServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists the tokens that the caller owns or may renew; those of all users need Describe on the cluster. */
+    /**
+     * Lists the tokens that the caller owns or may renew. Listing the tokens of all users requires Describe on the
+     * cluster.
+     */
     describeDelegationTokens: {
       name: "DescribeDelegationTokens",
       requestType: DescribeDelegationTokensRequest,

@@ -9,9 +9,9 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 
 /**
- * Why a call, or one part of it, failed. Names and numbers are Apache Kafka's
- * (org.apache.kafka.common.protocol.Errors); "barnabas explain errors" says for each whether to
- * retry and what to do. Numbers from 1000 on are errors that Kafka does not have.
+ * The reason that a call, or a part of it, failed. Names and numbers are those of Apache Kafka
+ * (org.apache.kafka.common.protocol.Errors). "barnabas explain errors" shows whether each is retriable and how to
+ * handle it. Codes from 1000 up are specific to Barnabas.
  */
 export enum ErrorCode {
   /** NONE - No error. */
@@ -135,27 +135,27 @@ export enum ErrorCode {
 }
 
 /**
- * One failure. A field of this type is absent where there was no failure. When a whole call
- * fails, its gRPC status carries this message in grpc-status-details-bin (google.rpc.Status),
- * and the code's name without prefix in the trailer `barnabas-error-code`.
+ * An error. A field of this type is absent on success. When a whole call fails, its gRPC status carries this message in
+ * grpc-status-details-bin (google.rpc.Status), and the trailer `barnabas-error-code` has the name of the code without
+ * its prefix.
  */
 export interface Error {
-  /** What failed; act on this, never on the text. */
+  /** The error code. Programs should act on this, never on the text. */
   code: ErrorCode;
-  /** For a person: what was wrong and what to do. Not stable. */
+  /** A human-readable description of the problem and the remedy. The wording may change. */
   message: string;
   /**
-   * With NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH, where the server knows: whom to ask instead
-   * (KIP-951). Saves a client the wait for metadata; one that knows a later epoch ignores it.
+   * With NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH: the current leader, if the server knows it (KIP-951). The
+   * client can retry there without waiting for metadata. A client that knows a later epoch ignores it.
    */
   currentLeader:
     | CurrentLeader
     | undefined;
-  /** With APPEND_CONFLICT: what the condition met. */
+  /** With APPEND_CONFLICT: the condition that failed, and the actual offset. */
   conflict?:
     | AppendConflict
     | undefined;
-  /** Of SchemaService: the number that Confluent's Schema Registry has for it, such as 40401. */
+  /** With SchemaService errors: the corresponding error code of Confluent Schema Registry, such as 40401. */
   registryCode?:
     | number
     | undefined;
@@ -167,19 +167,19 @@ export interface Error {
   retriable?: boolean | undefined;
 }
 
-/** Why a conditional append was refused. */
+/** Why a conditional append was rejected. */
 export interface AppendConflict {
-  /** The log end offset, or the offset of the key's last record; -1: the key has none. */
+  /** The log end offset, or the offset of the key's last record; -1 if the key has no records. */
   actualOffset: number;
-  /** Which of the condition's `keys`, from 0; absent: its expected_end_offset. */
+  /** Zero-based index of the failed condition in `keys`; absent if expected_end_offset failed. */
   keyIndex?: number | undefined;
 }
 
-/** Who leads a partition. */
+/** The leader of a partition. */
 export interface CurrentLeader {
   /** Broker id. */
   leaderId: number;
-  /** In this leader epoch. */
+  /** The leader's epoch. */
   leaderEpoch: number;
 }
 

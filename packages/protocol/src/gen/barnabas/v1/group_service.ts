@@ -16,74 +16,74 @@ import {
   StreamsGroupHeartbeatResponse,
 } from "./streams_group.js";
 
-/** How records are acknowledged against failures. */
+/** The delivery guarantee in case of failure. */
 export enum DeliveryMode {
   /** UNSPECIFIED - The same as AT_LEAST_ONCE. */
   UNSPECIFIED = 0,
-  /** AT_LEAST_ONCE - Positions are committed after they were acknowledged: what was not is pushed again after a failure. */
+  /** AT_LEAST_ONCE - Positions are committed after they are acknowledged. Unacknowledged records are redelivered after a failure. */
   AT_LEAST_ONCE = 1,
-  /** AT_MOST_ONCE - Positions are committed before records are pushed: what is lost on the way is not pushed again. */
+  /** AT_MOST_ONCE - Positions are committed before records are pushed. Records lost in flight are not redelivered. */
   AT_MOST_ONCE = 2,
 }
 
-/** Where a group begins that has committed nothing, or whose offset the log no longer has. */
+/** Where a group starts reading if it has no committed offset, or if that offset is no longer in the log. */
 export enum AutoOffsetReset {
   /**
-   * UNSPECIFIED - A group that has committed nothing begins as with LATEST, Kafka's default. One whose next records were deleted
-   * goes on with the oldest that is left, also in a topic that was made anew under the name of a deleted one.
+   * UNSPECIFIED - A group without a committed offset starts as with LATEST, Kafka's default. A group whose next records were deleted
+   * continues with the oldest remaining record. The same applies if the topic was deleted and re-created.
    */
   UNSPECIFIED = 0,
-  /** LATEST - Only what is produced from now on. Where a group's next records were deleted, this skips those behind them. */
+  /** LATEST - Only records produced from now on. If a group's next records were deleted, the remaining ones are skipped too. */
   LATEST = 1,
-  /** EARLIEST - The first record there is. */
+  /** EARLIEST - The oldest retained record. */
   EARLIEST = 2,
-  /** NONE - `partition_error` with OFFSET_OUT_OF_RANGE: the client seeks. */
+  /** NONE - Report a `partition_error` with OFFSET_OUT_OF_RANGE. The client must seek. */
   NONE = 3,
 }
 
-/** What gives a client of Subscribe more credit. */
+/** How the credit of a Subscribe stream is replenished. */
 export enum CreditMode {
   /** UNSPECIFIED - The same as BY_ACK. */
   UNSPECIFIED = 0,
   /**
-   * BY_ACK - An acknowledgement returns the credit that its records took: a window of records on their way. What a
-   * revocation, a loss or a seek takes away returns its credit too.
+   * BY_ACK - An acknowledgement returns the credit that its records used, so the credit acts as a window of in-flight records.
+   * Records discarded by a revocation, a lost partition or a seek also return their credit.
    */
   BY_ACK = 1,
-  /** EXPLICIT - Only SubscribeCredit does. */
+  /** EXPLICIT - Only SubscribeCredit adds credit. */
   EXPLICIT = 2,
 }
 
-/** Where a group stands; Kafka's names. */
+/** The state of a group, by Kafka's names. */
 export enum GroupState {
-  /** UNSPECIFIED - Not known. */
+  /** UNSPECIFIED - The state is unknown. */
   UNSPECIFIED = 0,
-  /** EMPTY - No members. */
+  /** EMPTY - The group has no members. */
   EMPTY = 1,
-  /** ASSIGNING - A target assignment is due. */
+  /** ASSIGNING - A new target assignment is pending. */
   ASSIGNING = 2,
-  /** RECONCILING - Members are on their way to the target. */
+  /** RECONCILING - Members are converging on the target assignment. */
   RECONCILING = 3,
-  /** STABLE - Everybody has what the target gives. */
+  /** STABLE - Every member has its target assignment. */
   STABLE = 4,
-  /** DEAD - Deleted, or never there. */
+  /** DEAD - The group was deleted or never existed. */
   DEAD = 5,
 }
 
-/** A partition, as clients of groups name it. */
+/** Identifies a partition in group calls. */
 export interface GroupPartition {
-  /** Topic name. In requests it may be empty where `topic_id` is given. */
+  /** Topic name. In requests it may be empty if `topic_id` is set. */
   topic: string;
   /**
-   * The topic's id. Where both are given the id decides, so that a topic made again under the same name
-   * is not taken for the old one (UNKNOWN_TOPIC_ID).
+   * The topic's id. If both are set the id takes precedence, so that a re-created topic is not mistaken for the old one
+   * (UNKNOWN_TOPIC_ID).
    */
   topicId: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
 }
 
-/** What a client says on a Subscribe stream. */
+/** A client message on a Subscribe stream. */
 export interface SubscribeRequest {
   request?:
     | { $case: "start"; start: SubscribeStart }
@@ -100,8 +100,8 @@ export interface SubscribeRequest {
   /**
    * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
    * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-   * at least. Unlike `alive`, it does not count for max_poll_interval_ms.
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+   * 30,000 ms. Unlike `alive`, it does not reset max_poll_interval_ms.
    */
   heartbeat?: boolean | undefined;
 }
@@ -110,40 +110,40 @@ export interface SubscribeRequest {
 export interface SubscribeStart {
   /** Kafka's group.id; 1 to 255 characters. */
   groupId: string;
-  /** Topic names; this, a pattern, or both. */
+  /** Topic names. Set this, `pattern`, or both. */
   topics: string[];
-  /** A regular expression (RE2) that whole topic names match. Internal topics never match. */
+  /** A regular expression (RE2) that must match the whole topic name. Internal topics never match. */
   pattern: string;
   /**
-   * A static member's name (Kafka's group.instance.id); empty for others. While another member has it the node
-   * waits for that one to leave, or for its session to end, and says so with a `partition_error` of
-   * UNRELEASED_INSTANCE_ID; after max_poll_interval_ms the stream ends with it.
+   * The instance id of a static member (Kafka's group.instance.id); empty for dynamic members. If another member is
+   * using it, the node sends a `partition_error` with UNRELEASED_INSTANCE_ID and waits for that member to leave or for
+   * its session to expire. After max_poll_interval_ms, the stream ends with that error.
    */
   instanceId: string;
   /**
-   * The rack in which the client stands (Kafka's client.rack): assignment prefers replicas there, and
-   * records are read from there where brokers allow it.
+   * The client's rack (Kafka's client.rack). The assignor prefers partitions with replicas in this rack, and records
+   * are read from those replicas if the brokers allow it.
    */
   rackId: string;
-  /** A name for logs and DescribeGroups. */
+  /** The client id shown in logs and DescribeGroups. */
   clientId: string;
   /**
-   * One of the cluster's group.consumer.assignors: `uniform`, `range`, or one of the operator's own; empty: the
-   * group's. UNSUPPORTED_ASSIGNOR for any other.
+   * One of the cluster's group.consumer.assignors: `uniform`, `range` or a custom assignor. Empty means the group's
+   * assignor. Any other name is UNSUPPORTED_ASSIGNOR.
    */
   assignor: string;
   /**
-   * How long the client may go without saying anything (acknowledge, commit, `alive` or whatever else) while
-   * it has records that it has not acknowledged, in milliseconds, and how long it has for letting partitions
-   * go (Kafka's max.poll.interval.ms); 0 means 300,000. The member of a client that is over it leaves the
-   * group, and the stream ends with UNKNOWN_MEMBER_ID.
+   * Kafka's max.poll.interval.ms, in milliseconds; 0 means 300,000. It limits how long the client may go without
+   * sending a request (an acknowledgement, a commit, `alive` or any other) while it has unacknowledged records, and how
+   * long it may take to release partitions. If the client exceeds it, the member leaves the group and the stream ends
+   * with UNKNOWN_MEMBER_ID.
    */
   maxPollIntervalMs: number;
-  /** Where to begin without a committed offset, or with one that the log no longer has. */
+  /** Where to start if there is no committed offset, or if it is no longer in the log. */
   autoOffsetReset: AutoOffsetReset;
   /**
-   * How often acknowledged positions are committed, in milliseconds; 0 means 5,000 (Kafka's
-   * auto.commit.interval.ms); -1: only SubscribeCommit commits.
+   * How often acknowledged positions are committed, in milliseconds (Kafka's auto.commit.interval.ms); 0 means 5,000.
+   * -1 disables auto-commit, so that only SubscribeCommit commits.
    */
   autoCommitIntervalMs: number;
   /** Default AT_LEAST_ONCE. */
@@ -153,14 +153,14 @@ export interface SubscribeStart {
   /** Default BY_ACK. */
   creditMode: CreditMode;
   /**
-   * What may be pushed from the beginning. Without it: 5,000 records and 8 MiB BY_ACK, nothing EXPLICIT. A
-   * client that takes long for each record does well to say less: what it was pushed of a partition it has
-   * to finish, or give back unread, when the partition moves.
+   * The initial credit. Default: 5,000 records and 8 MiB with BY_ACK, and none with EXPLICIT. A client that processes
+   * records slowly should use less, because when a partition moves it must finish or discard the records already pushed
+   * from it.
    */
   credit:
     | SubscribeCredit
     | undefined;
-  /** Absent: a new member. */
+  /** Resumes an existing membership; absent for a new member. */
   resume:
     | SubscribeResume
     | undefined;
@@ -183,130 +183,133 @@ export interface SubscribeStart {
   acceptsMore?: boolean | undefined;
 }
 
-/** Takes up a membership whose stream broke. */
+/** Resumes a membership whose stream broke. */
 export interface SubscribeResume {
-  /** As `joined` gave it. */
+  /** From `joined`. */
   memberId: string;
-  /** As `joined` or the last `assigned` gave it. */
+  /** From `joined` or the last `assigned`. */
   memberEpoch: number;
   /**
-   * The one to go on with: that of `joined` plus 1, and one more with each further attempt to resume. Of
-   * two attempts the higher one goes on, in whatever order they arrive.
+   * The new incarnation: the one from `joined` plus 1, incremented for each further attempt to resume. Of two attempts
+   * the higher one wins, regardless of which arrives first.
    */
   incarnation: number;
   /**
-   * What the client still owns, and where it goes on: records from there are pushed. A partition that
-   * is not listed, or has offset -1 as `assigned` gave it, goes on from its committed offset.
+   * The partitions that the client still owns, and the positions from which to push their records. A partition that is
+   * not listed, or that has offset -1 from `assigned`, resumes at its committed offset.
    */
   owned: SubscribePosition[];
 }
 
 /**
- * A place in a partition. Nodes give them, with `assigned`, `records` and `sought`. A client keeps the last
- * one of each partition that it owns, and gives it back as it is: to acknowledge, to commit, to resume. Where it
- * names another `offset` it leaves `leader_epoch` out: an epoch that ended before the offset says that the log has
- * lost records, and reading would go back to where they were lost.
+ * A position in a partition. The node sends positions with `assigned`, `records` and `sought`. The client keeps the
+ * latest one for each partition that it owns, and passes it back unchanged to acknowledge, commit or resume. A client
+ * that changes `offset` must omit `leader_epoch`: an epoch that ended before the offset indicates log truncation, and
+ * reading would rewind to the truncation point.
  */
 export interface SubscribePosition {
   /** Topic name. */
   topic: string;
   /**
-   * The topic's id: what was read of a topic that was deleted says nothing of one that was made again under its
-   * name. Empty: the topic that has the name now.
+   * The topic's id, which keeps a position in a deleted topic from being applied to a new topic of the same name. Empty
+   * means the topic that currently has the name.
    */
   topicId: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** The next offset: the last one done with, plus one. */
+  /** The next offset: that of the last processed record plus one. */
   offset: number;
-  /** Leader epoch of the record before `offset`; absent or -1 where it is not known. */
+  /** Leader epoch of the record before `offset`; absent or -1 if unknown. */
   leaderEpoch?:
     | number
     | undefined;
-  /** Committed with the position: at most offset.metadata.max.bytes. */
+  /** Metadata to commit with the position, limited by offset.metadata.max.bytes. */
   metadata: string;
 }
 
 /**
- * What may be pushed, added to what is left, without a limit. Both count: the node pushes while both are above 0,
- * and may overdraw the bytes by one record. Who counts records alone gives plenty of bytes with them.
+ * Credit to add to the stream's remaining credit; the total is not capped. The node pushes while both counts are
+ * positive, and may overdraw the bytes by one record. To limit by records only, grant a large number of bytes as well.
  */
 export interface SubscribeCredit {
-  /** Records. */
+  /** Number of records. */
   records: number;
   /** Bytes of keys, values and headers. */
   bytes: number;
 }
 
-/** Acknowledges records: everything below these positions is done with. */
+/** Acknowledges that all records below these positions have been processed. */
 export interface SubscribeAck {
   /**
-   * At least one; of partitions that the client owns (others are passed over: they may have been lost
-   * on the way, or be of a topic that is no more). A position behind what was pushed is INVALID_REQUEST.
+   * At least one. Positions in partitions that the client does not own are ignored, since the partition may just have
+   * been lost or its topic deleted. A position beyond the records pushed so far is INVALID_REQUEST.
    */
   positions: SubscribePosition[];
 }
 
-/** Commits. */
+/** Commits positions. */
 export interface SubscribeCommit {
-  /** Chosen by the client, below 2^53, unique among its commits on their way on this stream. */
+  /** Chosen by the client. Must be below 2^53 and unique among the in-flight commits on this stream. */
   correlationId: number;
   /**
-   * Empty: what is acknowledged. One below the last that was committed takes its place: the group goes back. Not
-   * with AT_MOST_ONCE, where the node commits ahead of the client.
+   * Empty commits the acknowledged positions. A position below the committed one replaces it and rewinds the group. Not
+   * allowed with AT_MOST_ONCE, where the node commits ahead of the client.
    */
   positions: SubscribePosition[];
 }
 
 /**
- * Goes on from other offsets. Records pushed before are void: those that arrive behind `sought` are the
- * new ones, and until then nothing of these partitions is to be acknowledged. The next commit of the
- * partitions may be lower than the last.
+ * Seeks to other offsets. Records pushed before the seek are obsolete; those that arrive after `sought` come from the
+ * new offsets. Do not acknowledge records of these partitions until then. Their next commit may be lower than the
+ * previous one.
  */
 export interface SubscribeSeek {
-  /** Chosen by the client, from 1 and below 2^53; `sought` carries it. */
+  /** Chosen by the client, at least 1 and below 2^53. Echoed in `sought`. */
   correlationId: number;
-  /** Owned partitions, and offsets; -2 is the log's start, -1 its end. */
+  /** Owned partitions and their new offsets; -2 means the start of the log and -1 its end. */
   positions: SubscribePosition[];
 }
 
-/** Holds partitions back. */
+/** Pauses or resumes partitions. */
 export interface SubscribePause {
-  /** Owned partitions that nothing more is pushed of, until they are in `resumed`; a revocation ends it. */
+  /**
+   * Owned partitions to pause. No more records are pushed until they are listed in `resumed`. Revoking a partition
+   * clears its pause.
+   */
   paused: GroupPartition[];
-  /** Owned partitions to go on with. */
+  /** Owned partitions to resume. */
   resumed: GroupPartition[];
 }
 
 /**
- * The client works on these no more: they may go to others. What it acknowledged is committed first, unless
- * auto_commit_interval_ms is -1.
+ * The client has stopped processing these partitions, so they can be reassigned. Acknowledged positions are committed
+ * first, unless auto_commit_interval_ms is -1.
  */
 export interface SubscribeReleased {
-  /** Of `revoked`. */
+  /** Partitions from `revoked`. */
   partitions: GroupPartition[];
 }
 
 /**
- * Subscribes to something else. What the group refuses (INVALID_REGULAR_EXPRESSION) is answered with a
- * `partition_error` without a partition, and the subscription is as it was.
+ * Changes the subscription. If the group rejects the change (INVALID_REGULAR_EXPRESSION), the node sends a
+ * `partition_error` without a partition and keeps the previous subscription.
  */
 export interface SubscribeChange {
-  /** In place of the topics before. */
+  /** Replaces the previous topics. */
   topics: string[];
-  /** In place of the pattern before. */
+  /** Replaces the previous pattern. */
   pattern: string;
 }
 
-/** A sign of life of the client behind the stream. */
+/** Reports that the application on the stream is still making progress. */
 export interface SubscribeAlive {
 }
 
-/** Asks for another look at the assignment. A sticky assignor moves only what is out of balance. */
+/** Requests a rebalance. A sticky assignor moves only the partitions needed to restore balance. */
 export interface SubscribeRebalance {
 }
 
-/** What a node says on a Subscribe stream. */
+/** A server message on a Subscribe stream. */
 export interface SubscribeResponse {
   response?:
     | { $case: "joined"; joined: SubscribeJoined }
@@ -318,7 +321,7 @@ export interface SubscribeResponse {
     | { $case: "sought"; sought: SubscribeSought }
     | { $case: "partitionError"; partitionError: SubscribePartitionError }
     | undefined;
-  /** The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not. */
+  /** Set if the caller has exceeded its quota: the next records follow after this many milliseconds. */
   throttleTimeMs?:
     | number
     | undefined;
@@ -342,49 +345,49 @@ export interface SubscribeResponseList {
   responses: SubscribeResponse[];
 }
 
-/** What a resumption needs. */
+/** The membership details needed to resume a broken stream. */
 export interface SubscribeJoined {
   /** The member's id, a UUID. */
   memberId: string;
-  /** The epoch it is at. */
+  /** The current member epoch. */
   memberEpoch: number;
-  /** Which of the member's streams this is. */
+  /** The incarnation of this stream, which distinguishes it from the member's earlier streams. */
   incarnation: number;
-  /** How long a broken stream may be resumed, in milliseconds: the group's session timeout. */
+  /** How long a broken stream can be resumed, in milliseconds: the group's session timeout. */
   sessionTimeoutMs: number;
 }
 
-/** Partitions given. */
+/** Newly assigned partitions. */
 export interface SubscribeAssigned {
-  /** The epoch that the member is at now. */
+  /** The current member epoch. */
   memberEpoch: number;
   /**
-   * New ones only, and where reading begins (-1: nowhere, a `partition_error` says why); of a membership that
-   * is resumed also those that the client had. None where only the epoch has moved.
+   * The newly assigned partitions and their starting positions. An offset of -1 means that there is no position, and a
+   * `partition_error` gives the reason. After a resume, this also lists the partitions that the client already owned.
+   * Empty if only the epoch changed.
    */
   positions: SubscribePosition[];
 }
 
 /**
- * Partitions to give up. They go when the client says `released`; or, unless auto_commit_interval_ms is -1,
- * when everything that was pushed of them is acknowledged: a client that acknowledges as it goes need do
- * nothing.
+ * Revoked partitions. They are released when the client sends `released` or, unless auto_commit_interval_ms is -1, when
+ * all their pushed records have been acknowledged. A client that acknowledges as it goes therefore need not react.
  */
 export interface SubscribeRevoked {
-  /** Nothing more is pushed of these. */
+  /** No more records are pushed from these partitions. */
   partitions: GroupPartition[];
   /**
-   * Say `released` within this many milliseconds; after it they are given up without it, and
-   * acknowledgements that are late change nothing.
+   * Milliseconds that the client has to send `released`. After that the partitions are released anyway, and late
+   * acknowledgements are ignored.
    */
   graceMs: number;
 }
 
-/** Partitions gone: they may be another's already. What was not committed will be read again. */
+/** Lost partitions, which another member may already own. Uncommitted records will be read again. */
 export interface SubscribeLost {
-  /** All that the client owned of the membership that is over. */
+  /** All partitions that the client owned in the membership that ended. */
   partitions: GroupPartition[];
-  /** Why: FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID, or what else ended the membership. */
+  /** The error that ended the membership, such as FENCED_MEMBER_EPOCH or UNKNOWN_MEMBER_ID. */
   error: Error | undefined;
 }
 
@@ -392,57 +395,60 @@ export interface SubscribeLost {
 export interface SubscribeRecords {
   /** Topic name. */
   topic: string;
-  /** Partition. */
+  /** Partition number. */
   partition: number;
   /**
-   * At least one, except where only `position` moves (records that compaction or a transaction took away).
-   * Their own topic and partition are left empty: they are those of the message.
+   * At least one, unless only `position` advances, past records removed by compaction or hidden by a transaction. The
+   * topic and partition of each record are left empty; use those of this message.
    */
   records: ConsumedRecord[];
-  /** Behind all of the message: acknowledge this when it is done with. */
+  /** The position after this message. Acknowledge it once the records are processed. */
   position:
     | SubscribePosition
     | undefined;
-  /** End of what may be read (with READ_COMMITTED the last stable offset): lag is this minus `position.offset`. */
+  /**
+   * The end of the readable log (the last stable offset with READ_COMMITTED). Consumer lag is this minus
+   * `position.offset`.
+   */
   highWatermark: number;
-  /** First offset the partition still has. */
+  /** The first offset that the partition still retains. */
   logStartOffset: number;
 }
 
-/** What became of a commit. */
+/** The result of a commit. */
 export interface SubscribeCommitted {
-  /** The request's. */
+  /** The correlation id of the request. */
   correlationId: number;
-  /** One for each position. */
+  /** One result per position. */
   results: CommittedOffsetResult[];
-  /** Set where the commit as a whole was refused. */
+  /** Set if the whole commit was rejected. */
   error: Error | undefined;
 }
 
 /**
- * A seek is in force: also one that was on its way while the membership was lost, for what was assigned since. One
- * that the node had heard of by then is over with it, and is not answered.
+ * A seek has taken effect. A seek that was still in flight when the membership was lost applies to the partitions
+ * assigned since. A seek that the node had already received is dropped with the membership and gets no response.
  */
 export interface SubscribeSought {
   /**
-   * The request's. 0: the node itself had to go on elsewhere, since the log does not have the records any
-   * more that were to be read (auto_offset_reset), or others in their place (KIP-320).
+   * The correlation id of the request. It is 0 if the node moved the position itself, because the next records were
+   * deleted (auto_offset_reset) or replaced after a truncation (KIP-320).
    */
   correlationId: number;
-  /** Where the partitions stand now. Those that the client does not own any more are left out. */
+  /** The new positions. Partitions that the client no longer owns are omitted. */
   positions: SubscribePosition[];
 }
 
-/** What is wrong with one partition, or one request. */
+/** An error in one partition or one request. */
 export interface SubscribePartitionError {
-  /** Absent where it concerns none. */
+  /** Absent if the error does not concern a partition. */
   partition:
     | GroupPartition
     | undefined;
   /**
-   * What and why. An error that may pass is tried again, and the partition's records follow; otherwise reading
-   * stops where it is until the client seeks. A partition without a leader is named once with
-   * LEADER_NOT_AVAILABLE, also where `assigned` has not given it yet.
+   * The node retries after a retriable error, and the partition's records follow. After any other error, reading stops
+   * at the current position until the client seeks. A leaderless partition is reported once with LEADER_NOT_AVAILABLE,
+   * even if it has not yet appeared in `assigned`.
    */
   error:
     | Error
@@ -455,22 +461,23 @@ export interface SubscribePartitionError {
 }
 
 /**
- * A member's sign of life. Joining needs topics or a pattern, and a rebalance timeout; afterwards what is
- * absent is as it was.
+ * A member's heartbeat. Joining requires topics or a pattern, and a rebalance timeout. In later heartbeats, absent
+ * fields are unchanged.
  */
 export interface ConsumerGroupHeartbeatRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** Chosen by the member, a UUID. */
+  /** A UUID chosen by the member. */
   memberId: string;
-  /** As last told; 0 joins, -1 leaves, -2 leaves for a moment (static members). */
+  /** The epoch from the last response. 0 joins, -1 leaves, and -2 leaves temporarily (static members). */
   memberEpoch: number;
   /**
-   * Counts the beginnings of this member, from 1: a lower one is fenced. 0: the member counts neither beginnings nor
-   * assignments, as those of Kafka's own protocol. It owns nothing whenever it joins, and every answer has its assignment.
+   * Numbers this member's incarnations, starting at 1; a lower incarnation is fenced. 0 means that the member tracks
+   * neither incarnations nor assignment versions, like clients of the Kafka protocol. Such a member owns nothing when
+   * it joins, and every response includes its assignment.
    */
   incarnation: number;
-  /** A static member's name. */
+  /** The instance id of a static member. */
   instanceId?:
     | string
     | undefined;
@@ -478,58 +485,58 @@ export interface ConsumerGroupHeartbeatRequest {
   rackId?:
     | string
     | undefined;
-  /** For people. */
+  /** The client id, for display. */
   clientId?:
     | string
     | undefined;
-  /** How long the member may take to give partitions up, in milliseconds. */
+  /** How long the member may take to revoke partitions, in milliseconds. */
   rebalanceTimeoutMs?:
     | number
     | undefined;
-  /** What it subscribes to; set as a whole. */
+  /** The member's subscription, which is replaced as a whole. */
   subscription?:
     | GroupSubscription
     | undefined;
-  /** One of group.consumer.assignors; UNSUPPORTED_ASSIGNOR for any other. */
+  /** One of group.consumer.assignors. Any other name is UNSUPPORTED_ASSIGNOR. */
   assignor?:
     | string
     | undefined;
-  /** What it owns. */
+  /** The partitions that the member owns. */
   owned?:
     | OwnedPartitions
     | undefined;
-  /** Ask for a new target although nothing has changed (Kafka's enforceRebalance). */
+  /** Request a new target assignment even though nothing has changed (Kafka's enforceRebalance). */
   enforceRebalance: boolean;
-  /** Where the member is, for people: set by a node that speaks for a client; else the peer's address. */
+  /** The client's host, for display. Set by a node that acts on behalf of a client; defaults to the peer's address. */
   clientHost?:
     | string
     | undefined;
   /**
-   * How long the coordinator may wait for something to tell the member, in milliseconds: a heartbeat that
-   * would learn nothing is answered when the member's assignment changes, or when this time is over. At most
-   * the heartbeat interval, which it is cut down to; 0: answer at once. Joining and leaving never wait.
+   * Long-poll timeout in milliseconds. If there is nothing new for the member, the coordinator holds the response until
+   * the assignment changes or this time expires. Capped at the heartbeat interval; 0 responds immediately. Joins and
+   * leaves never wait.
    */
   maxWaitMs: number;
-  /** The topics of `subscription` are left out, and are as they were. */
+  /** The topics in `subscription` are omitted because they are unchanged. */
   sameTopics?:
     | boolean
     | undefined;
-  /** The pattern of `subscription` is left out, and is as it was. */
+  /** The pattern in `subscription` is omitted because it is unchanged. */
   samePattern?:
     | boolean
     | undefined;
   /**
-   * Partitions that the member can work on now, its own and those of others, where it needs state for them; in
-   * heartbeats that join or have `enforce_rebalance`. A partition that its owner has named stays there until the member
-   * that is to get it has named it too, with all others of the same number that come with it. Members without this field
-   * get partitions at once. INVALID_REQUEST for too many.
+   * For stateful members: the partitions whose state the member has ready, whether or not it owns them. Sent in
+   * heartbeats that join or set `enforce_rebalance`. A partition that its owner reports as ready does not move until
+   * the target member reports it too, along with all partitions of the same number that move with it. Members that omit
+   * this field get partitions immediately. Too many partitions is INVALID_REQUEST.
    */
   ready?:
     | ReadyPartitions
     | undefined;
   /**
-   * The member is removed when it has been silent for so long, in milliseconds; the nearest that group.min.session.timeout.ms
-   * and group.max.session.timeout.ms allow. Absent: as long as all members of the group.
+   * The member's session timeout in milliseconds, clamped between group.min.session.timeout.ms and
+   * group.max.session.timeout.ms. If absent, the group's session timeout applies.
    */
   sessionTimeoutMs?:
     | number
@@ -542,37 +549,40 @@ export interface ConsumerGroupHeartbeatRequest {
   relayed?: boolean | undefined;
 }
 
-/** What a member that needs state for its partitions has the state for. */
+/** The partitions whose state a stateful member has ready. */
 export interface ReadyPartitions {
-  /** Any of the topics that it subscribes to. */
+  /** Partitions of any of the subscribed topics. */
   partitions: GroupPartition[];
 }
 
-/** Topics and pattern of a member. */
+/** The topics and pattern that a member subscribes to. */
 export interface GroupSubscription {
   /** Topic names. */
   topics: string[];
-  /** A regular expression (RE2) for whole names; empty: none. */
+  /** A regular expression (RE2) that must match the whole topic name; empty for none. */
   pattern: string;
 }
 
-/** What a member owns after it has applied an assignment. */
+/** The partitions that a member owns after applying an assignment. */
 export interface OwnedPartitions {
-  /** The version that it has applied: 0 before the first, and where a member that counts none does not know it. */
+  /**
+   * The assignment version that the member has applied. It is 0 before the first assignment, and if a member that does
+   * not track versions does not know it.
+   */
   appliedVersion: number;
-  /** All of them. */
+  /** All owned partitions. */
   partitions: GroupPartition[];
 }
 
-/** The coordinator's answer. */
+/** The coordinator's response to a heartbeat. */
 export interface ConsumerGroupHeartbeatResponse {
-  /** The member's epoch from now on. */
+  /** The member epoch to use from now on. */
   memberEpoch: number;
-  /** Speak again within this many milliseconds. */
+  /** Send the next heartbeat within this many milliseconds. */
   heartbeatIntervalMs: number;
-  /** How long the member may be silent, in milliseconds. */
+  /** The member's session timeout, in milliseconds. */
   sessionTimeoutMs: number;
-  /** Absent where the member has applied what there is. */
+  /** Absent if the member has already applied the current assignment. */
   assignment:
     | GroupAssignment
     | undefined;
@@ -580,11 +590,11 @@ export interface ConsumerGroupHeartbeatResponse {
   error: Error | undefined;
 }
 
-/** All that a member may own. */
+/** The partitions that a member may own. */
 export interface GroupAssignment {
-  /** Report it in `applied_version` with what is owned. */
+  /** The assignment's version. Report it in `applied_version` together with the owned partitions. */
   version: number;
-  /** All, not only what is new. */
+  /** The full assignment, not only the changes. */
   partitions: GroupPartition[];
 }
 
@@ -592,93 +602,93 @@ export interface GroupAssignment {
 export interface CommitOffsetsRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** Empty for a caller that is no member. */
+  /** Empty if the caller is not a member. */
   memberId: string;
-  /** The member's; -1 or absent for a caller that is no member. */
+  /** The member's epoch; -1 or absent if the caller is not a member. */
   memberEpoch?:
     | number
     | undefined;
-  /** The member's. */
+  /** The member's incarnation. */
   incarnation: number;
-  /** The member's, if it is static. */
+  /** The instance id, if the member is static. */
   instanceId: string;
-  /** At least one. */
+  /** At least one offset. */
   offsets: OffsetToCommit[];
   /**
-   * Commit them with this transaction: they count when it is committed, and are forgotten when it is aborted. Until
-   * then members that ask for them hear UNSTABLE_OFFSET_COMMIT. Absent: now.
+   * Commits the offsets as part of this transaction. They take effect if it commits and are discarded if it aborts.
+   * Until then, members that fetch them get UNSTABLE_OFFSET_COMMIT. If absent, the offsets take effect immediately.
    */
   transaction:
     | OffsetTransaction
     | undefined;
   /**
-   * With `transaction` and without a member id: the offsets are taken although the group has members, for a producer
-   * that does not know for which of them it commits. Only its transactional id then fences an earlier owner of the
-   * partitions. Absent: UNKNOWN_MEMBER_ID while the group has members.
+   * With `transaction` and no member id: accept the offsets even if the group has members, for a producer that does not
+   * know which member it commits for. An earlier owner of the partitions is then fenced only by the transactional id.
+   * If absent, such a commit fails with UNKNOWN_MEMBER_ID while the group has members.
    */
   forAnyMember?: boolean | undefined;
 }
 
-/** The transaction of a producer. */
+/** Identifies a producer's transaction. */
 export interface OffsetTransaction {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** The producer's. */
+  /** The producer's id. */
   producerId: number;
-  /** The producer's. */
+  /** The producer's epoch. */
   producerEpoch: number;
 }
 
-/** One offset. */
+/** One offset to commit. */
 export interface OffsetToCommit {
-  /** Of which partition. */
+  /** The partition. */
   partition:
     | GroupPartition
     | undefined;
   /** The next offset to read. */
   offset: number;
-  /** Leader epoch of the last record read; absent or -1 if not known. */
+  /** Leader epoch of the last record read; absent or -1 if unknown. */
   leaderEpoch?:
     | number
     | undefined;
-  /** At most offset.metadata.max.bytes. */
+  /** Metadata to commit with the offset, limited by offset.metadata.max.bytes. */
   metadata: string;
   /**
-   * How often the group has gone back in this partition when this was committed: what FetchOffsets said when the
-   * member was given the partition, and one more for each time that it has gone back since. A commit of a higher
-   * count takes the place of what is committed, also below it; of the same count, unless it is below; of a lower
-   * count it is late. One that is late is answered, and nothing changes. Absent: the count of what is committed.
-   * A caller that is no member need not count: its commits always take the place of what is committed.
+   * The number of times that the group has rewound this partition: the value that FetchOffsets returned when the member
+   * was assigned the partition, plus one for each rewind since. A commit with a higher count than the stored one
+   * replaces the committed offset, even with a lower offset. With the same count, it replaces the offset unless it is
+   * lower. With a lower count it is stale. A stale commit gets a response but changes nothing. Absent means the stored
+   * count. A caller that is not a member need not count: its commits always replace the committed offset.
    */
   rewinds?:
     | number
     | undefined;
   /**
-   * The offset is a copy of the one that the group has committed in the cluster that this topic mirrors. It does not
-   * expire (offsets.retention.minutes) before the topic is promoted; whoever copies it deletes it when the source does.
-   * Refused with POLICY_VIOLATION for a topic that is no mirror, and ignored in commits of members. Default: false.
+   * The offset is a copy of the group's committed offset in the cluster that this topic mirrors. It does not expire
+   * (offsets.retention.minutes) until the topic is promoted; the copier deletes it when the source does. Rejected with
+   * POLICY_VIOLATION if the topic is not a mirror, and ignored in commits by members. Default: false.
    */
   mirrored?:
     | boolean
     | undefined;
   /**
-   * Takes the place of what is committed, whatever `rewinds` says: for members that do not count, and send each commit
-   * after the answer to the one before, as clients of Apache Kafka do. Default: false.
+   * Replace the committed offset regardless of `rewinds`. For members that do not count rewinds and wait for each
+   * response before sending the next commit, as Apache Kafka clients do. Default: false.
    */
   replaces?: boolean | undefined;
 }
 
-/** Answers. */
+/** The result for each partition. */
 export interface CommitOffsetsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: CommittedOffsetResult[];
-  /** Set when nothing of the request was done. */
+  /** Set if the whole request failed and nothing was committed. */
   error: Error | undefined;
 }
 
-/** What became of one. */
+/** The result for one partition. */
 export interface CommittedOffsetResult {
-  /** Which. */
+  /** The partition. */
   partition:
     | GroupPartition
     | undefined;
@@ -686,355 +696,373 @@ export interface CommittedOffsetResult {
   error: Error | undefined;
 }
 
-/** Asks how far a group has read. */
+/** Requests a group's committed offsets. */
 export interface FetchOffsetsRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** Empty for a caller that is no member. A member that asks before it reads is refused when it is fenced. */
+  /**
+   * Empty if the caller is not a member. A fenced member's request is rejected, so it finds out before it starts
+   * reading.
+   */
   memberId: string;
-  /** The member's; -1 or absent for a caller that is no member. */
+  /** The member's epoch; -1 or absent if the caller is not a member. */
   memberEpoch?:
     | number
     | undefined;
-  /** The member's. */
+  /** The member's incarnation. */
   incarnation: number;
-  /** Empty: everything that the group has committed. */
+  /** The partitions to return; empty means all that have a committed offset. */
   partitions: GroupPartition[];
   /**
-   * Refuse to tell, with UNSTABLE_OFFSET_COMMIT, what an open transaction may change: for callers that will begin to
-   * read there. Members are always told so.
+   * Return UNSTABLE_OFFSET_COMMIT for offsets that an open transaction may change. For callers that will start reading
+   * at these offsets. Always applies to members.
    */
   requireStable: boolean;
 }
 
-/** Answers. */
+/** The committed offsets. */
 export interface FetchOffsetsResponse {
-  /** In the order of the request, or of topics and partitions. */
+  /** In request order, or sorted by topic and partition if all were requested. */
   offsets: FetchedOffset[];
-  /** Set when nothing can be said. */
+  /** Set if the whole request failed. */
   error: Error | undefined;
 }
 
-/** How far one partition was read. */
+/** The committed offset of one partition. */
 export interface FetchedOffset {
-  /** Which. */
+  /** The partition. */
   partition:
     | GroupPartition
     | undefined;
-  /** The next offset to read; -1: nothing is committed. */
+  /** The next offset to read; -1 if none is committed. */
   offset: number;
-  /** -1: not known. */
+  /** The committed leader epoch; -1 if unknown. */
   leaderEpoch: number;
-  /** As it was committed. */
+  /** The metadata committed with the offset. */
   metadata: string;
-  /** When it was committed, in milliseconds since 1970; -1: never. */
+  /** The commit time in milliseconds since the Unix epoch; -1 if none is committed. */
   commitTimestampMs: number;
   /** Absent on success. */
   error:
     | Error
     | undefined;
-  /** How often the group has gone back in the partition: see OffsetToCommit. */
+  /** The number of times that the group has rewound the partition; see OffsetToCommit. */
   rewinds: number;
-  /** It was committed as a copy, and nobody has committed here since: see OffsetToCommit. */
+  /**
+   * The offset was copied from a mirror's source, and nothing has been committed in this cluster since; see
+   * OffsetToCommit.
+   */
   mirrored?:
     | boolean
     | undefined;
   /**
-   * Nothing is committed, and the group had read a topic of this name that was deleted since: where its reader has not
-   * chosen an auto.offset.reset, it begins with the first record.
+   * No offset is committed, but the group had read a since-deleted topic of the same name. A consumer that has not set
+   * auto.offset.reset starts at the first record.
    */
   recreated?: boolean | undefined;
 }
 
-/** Forgets offsets. */
+/** Deletes committed offsets. */
 export interface DeleteOffsetsRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** At least one. */
+  /** At least one partition. */
   partitions: GroupPartition[];
 }
 
-/** Answers. */
+/** The result for each partition. */
 export interface DeleteOffsetsResponse {
-  /** In the order of the request. GROUP_SUBSCRIBED_TO_TOPIC where members may be reading. */
+  /** In request order. GROUP_SUBSCRIBED_TO_TOPIC for partitions that members may be reading. */
   results: CommittedOffsetResult[];
-  /** Set when nothing was done: GROUP_ID_NOT_FOUND and others. */
+  /** Set if the whole request failed, for example with GROUP_ID_NOT_FOUND. */
   error: Error | undefined;
 }
 
-/** Asks for groups. */
+/** Requests a list of groups. */
 export interface ListGroupsRequest {
-  /** Only groups in these states; empty: all. */
+  /** Filter by state; empty means all. */
   states: GroupState[];
 }
 
-/** Answers. */
+/** The matching groups. */
 export interface ListGroupsResponse {
-  /** In order of ids. */
+  /** Sorted by group id. */
   groups: ListedGroup[];
-  /** Coordinators that did not answer: what they have is missing. */
+  /** Errors from coordinators that did not respond. Their groups are missing from the list. */
   errors: Error[];
 }
 
-/** One group. */
+/** A group in a list. */
 export interface ListedGroup {
   /** Kafka's group.id. */
   groupId: string;
-  /** Where it stands. */
+  /** The group's state. */
   state: GroupState;
-  /** How many members. */
+  /** Number of members. */
   members: number;
-  /** The broker that coordinates it. */
+  /** Broker id of the coordinator. */
   coordinatorId: number;
   /**
-   * Where the members assign, what they are: `consumer` for those of Kafka Streams, `connect` for workers of Kafka
-   * Connect. Empty where the coordinator assigns partitions, and where there are no members. `streams` for streams groups.
+   * The protocol type of a classic group, such as `consumer` for Kafka Streams or `connect` for Kafka Connect workers;
+   * `streams` for a streams group. Empty if the coordinator assigns partitions or the group has no members.
    */
   protocolType: string;
-  /** A streams group that cannot be given tasks: topics are missing, or do not fit together. `state` is ASSIGNING then. */
+  /**
+   * True for a streams group that cannot be assigned tasks because its topics are missing or incompatible. `state` is
+   * then ASSIGNING.
+   */
   notReady?: boolean | undefined;
 }
 
-/** Asks for groups in full. */
+/** Requests the details of groups. */
 export interface DescribeGroupsRequest {
-  /** At least one. */
+  /** At least one group id. */
   groupIds: string[];
 }
 
-/** Answers. */
+/** The details of each group. */
 export interface DescribeGroupsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   groups: DescribedGroup[];
 }
 
-/** One group in full. */
+/** The details of one group. */
 export interface DescribedGroup {
   /** Kafka's group.id. */
   groupId: string;
-  /** Where it stands. */
+  /** The group's state. */
   state: GroupState;
-  /** Grows when the members or what they subscribe to change. */
+  /** The group epoch, which increases when the members or their subscriptions change. */
   epoch: number;
-  /** The epoch that the target assignment was made for. */
+  /** The group epoch for which the target assignment was computed. */
   targetEpoch: number;
-  /** In order of ids. */
+  /** Sorted by member id. */
   members: DescribedMember[];
-  /** The broker that coordinates it. */
+  /** Broker id of the coordinator. */
   coordinatorId: number;
-  /** Absent on success: GROUP_ID_NOT_FOUND and others. */
+  /** Absent on success. Errors include GROUP_ID_NOT_FOUND. */
   error:
     | Error
     | undefined;
-  /** The assignor that made the target; where the members assign, the protocol that they have agreed on. */
+  /** The assignor that computed the target assignment. In a classic group, the protocol that the members agreed on. */
   assignor: string;
-  /** As in ListedGroup. Such a group is RECONCILING while members join, and ASSIGNING until its leader has assigned. */
+  /**
+   * As in ListedGroup. A classic group is RECONCILING while members join, and ASSIGNING until its leader has submitted
+   * the assignments.
+   */
   protocolType: string;
 }
 
-/** A member in full. */
+/** The details of one member. */
 export interface DescribedMember {
-  /** Its id. */
+  /** The member's id. */
   memberId: string;
-  /** A static member's name; empty for others. */
+  /** The instance id of a static member; empty for dynamic members. */
   instanceId: string;
-  /** Its rack. */
+  /** The member's rack. */
   rackId: string;
-  /** Its name for itself. */
+  /** The member's client id. */
   clientId: string;
-  /** Where it is. */
+  /** The member's host. */
   clientHost: string;
-  /** What it subscribes to. */
+  /** The member's subscription. */
   subscription:
     | GroupSubscription
     | undefined;
-  /** How far it has come. */
+  /** The member's epoch. */
   epoch: number;
-  /** What it owns, including what it is giving up. */
+  /** The partitions that the member owns, including those being revoked. */
   assignment: GroupPartition[];
-  /** What it shall own. */
+  /** The member's target assignment. */
   target: GroupPartition[];
 }
 
-/** Forgets groups. */
+/** Deletes groups. */
 export interface DeleteGroupsRequest {
-  /** At least one. */
+  /** At least one group id. */
   groupIds: string[];
 }
 
-/** Answers. */
+/** The result for each group. */
 export interface DeleteGroupsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: DeletedGroup[];
 }
 
-/** What became of one. */
+/** The result for one group. */
 export interface DeletedGroup {
-  /** Which. */
+  /** Kafka's group.id. */
   groupId: string;
-  /** Absent on success: NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND. */
+  /** Absent on success. Errors include NON_EMPTY_GROUP and GROUP_ID_NOT_FOUND. */
   error: Error | undefined;
 }
 
-/** Asks who coordinates. */
+/** Requests the coordinators of groups. */
 export interface FindCoordinatorRequest {
   /** At least one group.id. */
   groupIds: string[];
 }
 
-/** Answers. */
+/** The coordinator of each group. */
 export interface FindCoordinatorResponse {
-  /** In the order of the request. */
+  /** In request order. */
   coordinators: GroupCoordinator[];
 }
 
-/** Who coordinates a group. */
+/** The coordinator of one group. */
 export interface GroupCoordinator {
-  /** Which group. */
+  /** Kafka's group.id. */
   groupId: string;
-  /** The broker; -1 on failure. */
+  /** Broker id of the coordinator; -1 on failure. */
   brokerId: number;
-  /** host:port that it advertises. */
+  /** The coordinator's advertised host:port. */
   address: string;
   /** Partition of __consumer_offsets that the group belongs to. */
   partition: number;
-  /** Absent on success: COORDINATOR_NOT_AVAILABLE while the partition has no leader. */
+  /** Absent on success. COORDINATOR_NOT_AVAILABLE while the partition has no leader. */
   error: Error | undefined;
 }
 
-/** Joins a group whose members assign. */
+/** Joins a classic group. */
 export interface JoinGroupRequest {
-  /** Kafka's group.id. INCONSISTENT_GROUP_PROTOCOL where the group has members to whom the coordinator assigns. */
+  /** Kafka's group.id. INCONSISTENT_GROUP_PROTOCOL if the group has members that use server-side assignment. */
   groupId: string;
-  /** Chosen by the member, a UUID. */
+  /** A UUID chosen by the member. */
   memberId: string;
   /**
-   * The member is new: the group need not know it. Otherwise it is told UNKNOWN_MEMBER_ID when its
-   * session has ended, and has to let its work go before it joins under another id.
+   * True for a new member, which the group need not know yet. Otherwise, a member whose session has expired gets
+   * UNKNOWN_MEMBER_ID, and must give up its work before it joins under a new id.
    */
   begins: boolean;
-  /** A static member's name: a new one takes the place of the member that has it, and all assignments stay. */
+  /**
+   * The instance id of a static member. A new member with this id replaces the existing one, and all assignments are
+   * kept.
+   */
   instanceId: string;
-  /** What the members are, such as `consumer`: the same for all, and not empty. */
+  /** The protocol type, such as `consumer`. It must be non-empty and the same for all members. */
   protocolType: string;
-  /** Ways to assign that the member knows, the best first. One that all know is taken. */
+  /**
+   * The assignment protocols that the member supports, in order of preference. The group chooses one that all members
+   * support.
+   */
   protocols: GroupProtocol[];
   /**
-   * The member is removed when it has been silent for so long; from group.min.session.timeout.ms to
-   * group.max.session.timeout.ms.
+   * The session timeout in milliseconds, between group.min.session.timeout.ms and group.max.session.timeout.ms. A
+   * member that is silent for this long is removed.
    */
   sessionTimeoutMs: number;
-  /** How long the others wait for this member to join again. */
+  /** How long a rebalance waits for this member to rejoin, in milliseconds. */
   rebalanceTimeoutMs: number;
-  /** For people. */
+  /** The client id, for display. */
   clientId: string;
-  /** Where the member is, for people: set by a node that speaks for a client; else the peer's address. */
+  /** The client's host, for display. Set by a node that acts on behalf of a client; defaults to the peer's address. */
   clientHost?:
     | string
     | undefined;
   /**
-   * How long the answer may wait for others to join, in milliseconds; it comes with `waiting` then, and the member asks
-   * again with the same request. At most a third of its session timeout.
+   * How long the response may wait for other members to join, in milliseconds; at most a third of the session timeout.
+   * When it expires, the response has `waiting` set and the member repeats the request.
    */
   maxWaitMs: number;
 }
 
-/** A way to assign. */
+/** An assignment protocol. */
 export interface GroupProtocol {
-  /** Such as `range`, or `stream`. */
+  /** The protocol's name, such as `range` or `stream`. */
   name: string;
-  /** For the leader: what it needs to know of the member. */
+  /** Member metadata that is passed to the leader. */
   metadata: Buffer;
 }
 
-/** The group has come together. */
+/** The result of joining a classic group. */
 export interface JoinGroupResponse {
-  /** Others have not joined yet: ask again. Nothing else is set. */
+  /** Other members have not joined yet; repeat the request. No other field is set. */
   waiting: boolean;
-  /** Grows each time that the group has come together. */
+  /** The generation, which increases with each completed join phase. */
   generation: number;
-  /** The way to assign that was chosen. */
+  /** The chosen assignment protocol. */
   protocol: string;
-  /** Who assigns. */
+  /** Member id of the leader, which computes the assignments. */
   leaderId: string;
-  /** Told to the leader alone. */
+  /** The group's members. Sent only to the leader. */
   members: JoinedMember[];
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** A member as its leader sees it. */
+/** A member, as reported to the group's leader. */
 export interface JoinedMember {
-  /** Its id. */
+  /** The member's id. */
   memberId: string;
-  /** A static member's name; empty for others. */
+  /** The instance id of a static member; empty for dynamic members. */
   instanceId: string;
-  /** What it gave with the protocol that was chosen. */
+  /** The member's metadata for the chosen protocol. */
   metadata: Buffer;
 }
 
-/** Hands over, and asks for, assignments. */
+/** Requests the caller's assignment and, from the leader, submits all assignments. */
 export interface SyncGroupRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** The member's. */
+  /** The member's id. */
   memberId: string;
-  /** The member's, if it is static. */
+  /** The instance id, if the member is static. */
   instanceId: string;
-  /** As JoinGroup told it; ILLEGAL_GENERATION for any other. */
+  /** The generation from JoinGroup. Any other is ILLEGAL_GENERATION. */
   generation: number;
-  /** From the leader: one for each member. That of a member that is left out is empty. */
+  /** Set by the leader, one per member. An omitted member gets an empty assignment. */
   assignments: ClassicAssignment[];
   /** As in JoinGroupRequest. */
   maxWaitMs: number;
 }
 
-/** What a member is to do. */
+/** The assignment of one classic group member. */
 export interface ClassicAssignment {
-  /** Whose. */
+  /** The member's id. */
   memberId: string;
-  /** As the members understand it. */
+  /** The assignment, which is opaque to the coordinator. */
   assignment: Buffer;
 }
 
 /** The caller's assignment. */
 export interface SyncGroupResponse {
-  /** The leader has not assigned yet: ask again. Nothing else is set. */
+  /** The leader has not submitted the assignments yet; repeat the request. No other field is set. */
   waiting: boolean;
-  /** As the leader gave it. */
+  /** The assignment as submitted by the leader. */
   assignment: Buffer;
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** A sign of life. */
+/** The heartbeat of a classic group member. */
 export interface HeartbeatRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** The member's. */
+  /** The member's id. */
   memberId: string;
-  /** The member's, if it is static. */
+  /** The instance id, if the member is static. */
   instanceId: string;
-  /** As JoinGroup told it. */
+  /** The generation from JoinGroup. */
   generation: number;
 }
 
-/** Answers. */
+/** The result of a heartbeat. */
 export interface HeartbeatResponse {
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** Leaves. */
+/** Leaves a classic group. */
 export interface LeaveGroupRequest {
   /** Kafka's group.id. */
   groupId: string;
-  /** The member's. It may be empty where `instance_id` says who leaves. */
+  /** The member's id. It may be empty if `instance_id` identifies the member. */
   memberId: string;
-  /** The member's, if it is static. */
+  /** The instance id, if the member is static. */
   instanceId: string;
 }
 
-/** Answers. */
+/** The result of leaving the group. */
 export interface LeaveGroupResponse {
   /** Absent on success. */
   error: Error | undefined;
@@ -6139,11 +6167,11 @@ export const LeaveGroupResponse = {
 };
 
 /**
- * Consumer groups: members share the partitions of topics, and remember how far they have read. The
- * model is Kafka's KIP-848: the coordinator of the group assigns, members follow. Gateways serve every
- * call for every group. Brokers serve Subscribe for every group; the other calls they serve for groups
- * that they coordinate, and answer NOT_COORDINATOR for others, with the coordinator in
- * `Error.current_leader` where they know it. docs/protocols/groups.md has the sequences.
+ * Consumer groups, whose members divide the partitions of topics among themselves and commit their offsets. The model
+ * is Kafka's KIP-848: the group coordinator computes the assignment and members converge on it. Gateways serve every
+ * call for every group. Brokers serve Subscribe for every group, and the other calls only for groups that they
+ * coordinate. For other groups they return NOT_COORDINATOR, with the coordinator in `Error.current_leader` if known.
+ * See docs/protocols/groups.md for the message sequences.
  */
 export type GroupServiceDefinition = typeof GroupServiceDefinition;
 export const GroupServiceDefinition = {
@@ -6151,10 +6179,10 @@ export const GroupServiceDefinition = {
   fullName: "barnabas.v1.GroupService",
   methods: {
     /**
-     * A member in one stream: joins, is assigned partitions, is pushed their records under credits,
-     * acknowledges and commits. The open stream is the member's heartbeat. Closing it in good order
-     * leaves the group; a stream that breaks can be resumed, at any node, within the group's session
-     * timeout, and nothing moves. Errors that end it travel as status.
+     * Runs a group member on one stream: it joins, is assigned partitions, receives their records under credit-based flow
+     * control, acknowledges them and commits. The open stream serves as the member's heartbeat. Closing it gracefully
+     * leaves the group. A broken stream can be resumed at any node within the group's session timeout, without a
+     * rebalance. Fatal errors are returned as the gRPC status.
      */
     subscribe: {
       name: "Subscribe",
@@ -6164,7 +6192,10 @@ export const GroupServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** The member's side of KIP-848 for clients that fetch themselves: join, live, confirm, leave. */
+    /**
+     * The KIP-848 heartbeat, for clients that do their own fetching. Members use it to join, stay alive, acknowledge
+     * assignments and leave.
+     */
     consumerGroupHeartbeat: {
       name: "ConsumerGroupHeartbeat",
       requestType: ConsumerGroupHeartbeatRequest,
@@ -6174,8 +6205,8 @@ export const GroupServiceDefinition = {
       options: {},
     },
     /**
-     * Remembers how far a group has read: for a member, or, while the group is empty, for a caller that is no member.
-     * Where members assign, `member_epoch` is the generation.
+     * Commits offsets for a group. The caller must be a member unless the group is empty. In classic groups,
+     * `member_epoch` is the generation.
      */
     commitOffsets: {
       name: "CommitOffsets",
@@ -6185,7 +6216,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** How far a group has read. */
+    /** Returns a group's committed offsets. */
     fetchOffsets: {
       name: "FetchOffsets",
       requestType: FetchOffsetsRequest,
@@ -6194,7 +6225,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Forgets how far a group has read topics that none of its members subscribes to. */
+    /** Deletes a group's committed offsets for topics that none of its members subscribes to. */
     deleteOffsets: {
       name: "DeleteOffsets",
       requestType: DeleteOffsetsRequest,
@@ -6203,7 +6234,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The groups that there are. A broker lists those that it coordinates, a gateway all. */
+    /** Lists groups. A broker lists those that it coordinates; a gateway lists all. */
     listGroups: {
       name: "ListGroups",
       requestType: ListGroupsRequest,
@@ -6212,7 +6243,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Members of groups and what they own. */
+    /** Describes groups, with their members and assignments. */
     describeGroups: {
       name: "DescribeGroups",
       requestType: DescribeGroupsRequest,
@@ -6221,7 +6252,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Forgets groups without members, and what they have committed. */
+    /** Deletes empty groups and their committed offsets. */
     deleteGroups: {
       name: "DeleteGroups",
       requestType: DeleteGroupsRequest,
@@ -6230,7 +6261,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Which broker coordinates a group. Creates __consumer_offsets where it is not there yet. */
+    /** Finds the broker that coordinates a group. Creates __consumer_offsets if it does not exist. */
     findCoordinator: {
       name: "FindCoordinator",
       requestType: FindCoordinatorRequest,
@@ -6240,9 +6271,9 @@ export const GroupServiceDefinition = {
       options: {},
     },
     /**
-     * Joins a group whose members assign the work themselves: Kafka's classic protocol, for work of any kind. One
-     * of the members is told to lead; it assigns the work, and hands the assignments over with SyncGroup. Answered once all
-     * members have joined, or its time is over.
+     * Joins a classic group: one that uses Kafka's classic protocol, in which members assign work of any kind among
+     * themselves. One member is chosen as the leader, computes the assignments and submits them with SyncGroup. Responds
+     * once all members have joined or the wait has timed out.
      */
     joinGroup: {
       name: "JoinGroup",
@@ -6252,7 +6283,10 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Hands over all assignments, from the leader, and tells the caller's. Answered once the leader has assigned. */
+    /**
+     * Returns the caller's assignment in a classic group. The leader also uses it to submit all assignments. Responds
+     * once the leader has done so.
+     */
     syncGroup: {
       name: "SyncGroup",
       requestType: SyncGroupRequest,
@@ -6261,7 +6295,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** A member's sign of life, where members assign. REBALANCE_IN_PROGRESS: join again. */
+    /** The heartbeat of a classic group member. On REBALANCE_IN_PROGRESS, the member must rejoin. */
     heartbeat: {
       name: "Heartbeat",
       requestType: HeartbeatRequest,
@@ -6270,7 +6304,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Leaves a group whose members assign. */
+    /** Leaves a classic group. */
     leaveGroup: {
       name: "LeaveGroup",
       requestType: LeaveGroupRequest,
@@ -6280,8 +6314,9 @@ export const GroupServiceDefinition = {
       options: {},
     },
     /**
-     * Joins a streams group, lives, confirms tasks, and leaves: for instances of a stream processor, to whom the coordinator
-     * assigns tasks. CommitOffsets and FetchOffsets take its members. UNSUPPORTED_VERSION while streams.version is 0.
+     * The heartbeat of a streams group, whose members are stream processor instances that are assigned tasks by the
+     * coordinator. Members use it to join, stay alive, acknowledge tasks and leave, and can also call CommitOffsets and
+     * FetchOffsets. Fails with UNSUPPORTED_VERSION while streams.version is 0.
      */
     streamsGroupHeartbeat: {
       name: "StreamsGroupHeartbeat",
@@ -6291,7 +6326,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Topologies of streams groups, their members and their tasks. */
+    /** Describes streams groups, with their topologies, members and tasks. */
     describeStreamsGroups: {
       name: "DescribeStreamsGroups",
       requestType: DescribeStreamsGroupsRequest,

@@ -9,61 +9,61 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
 
-/** What a history is about. */
+/** The kind of entity that a history describes. */
 export enum HistorySubject {
   /** UNSPECIFIED - The same as BROKER. */
   UNSPECIFIED = 0,
-  /** BROKER - The broker as a whole, without internal topics: records_in, bytes_in, records_out and bytes_out. */
+  /** BROKER - The broker as a whole, excluding internal topics: records_in, bytes_in, records_out and bytes_out. */
   BROKER = 1,
-  /** TOPIC - Each topic of which it leads partitions, with the metrics of a broker. */
+  /** TOPIC - Each topic with partitions that the broker leads. The metrics are the same as for BROKER. */
   TOPIC = 2,
-  /** GROUP - Each consumer group that it coordinates: lag, in records, and committed, the sum of its committed offsets. */
+  /** GROUP - Each consumer group that the broker coordinates: lag, in records, and committed, the sum of its committed offsets. */
   GROUP = 3,
   /** DISK - The disk of each log directory: used_bytes and total_bytes. */
   DISK = 4,
 }
 
-/** Asks for histories. */
+/** Requests metric histories. */
 export interface DescribeHistoryRequest {
-  /** Of these brokers; empty means all. */
+  /** The brokers to query; empty means all. */
   brokerIds: number[];
-  /** What about. */
+  /** The kind of entity to report on. */
   subject: HistorySubject;
-  /** Of these topics, groups or directories, 1,000 at most; empty means all that the broker knows. */
+  /** Up to 1,000 topics, groups or directories; empty means all that the broker knows. */
   names: string[];
-  /** From this time on, in milliseconds since 1970; 0 means all that is kept. */
+  /** The start time in milliseconds since the Unix epoch; 0 means the whole retained history. */
   sinceMs: number;
 }
 
-/** Histories. */
+/** The history of each broker. */
 export interface DescribeHistoryResponse {
-  /** By broker id. */
+  /** Sorted by broker id. */
   brokers: BrokerHistory[];
 }
 
-/** What a broker has measured. Intervals of all brokers begin at the same times. */
+/** The history of one broker. Intervals are aligned across brokers. */
 export interface BrokerHistory {
-  /** Which broker. */
+  /** Broker id. */
   brokerId: number;
-  /** When the first interval began, in milliseconds since 1970. */
+  /** The start of the first interval, in milliseconds since the Unix epoch. */
   startMs: number;
-  /** How long each interval is, in milliseconds. */
+  /** The length of each interval, in milliseconds. */
   intervalMs: number;
-  /** By name. At most 1,000 names are kept: those that were busy last. */
+  /** Sorted by name. Only the 1,000 most recently active names are retained. */
   series: HistorySeries[];
-  /** Why it has not answered; absent on success. */
+  /** Why the broker did not respond; absent on success. */
   error: Error | undefined;
 }
 
 /** One metric of one subject. */
 export interface HistorySeries {
-  /** Of the topic, the group or the directory; empty for the broker. */
+  /** The name of the topic, group or directory; empty for the broker. */
   name: string;
-  /** See HistorySubject. */
+  /** The metric's name; see HistorySubject. */
   metric: string;
   /**
-   * One for each interval, the last of which is not over yet. What is counted is the sum within the interval, the rest is
-   * the value at its end. NaN where nothing was measured.
+   * One value per interval; the last interval is still in progress. Counters give the sum over the interval, and gauges
+   * the value at its end. NaN if there was no measurement.
    */
   values: number[];
 }
@@ -372,15 +372,15 @@ export const HistorySeries = {
 };
 
 /**
- * What brokers have measured of themselves in the last hours, for people who look before anyone has set up monitoring.
- * Brokers keep it in memory, so it begins anew when they start. Served by gateways and brokers.
+ * Broker metrics of the last few hours, available without external monitoring. Brokers keep this history in memory, so
+ * a restart clears it. Served by gateways and brokers.
  */
 export type HistoryServiceDefinition = typeof HistoryServiceDefinition;
 export const HistoryServiceDefinition = {
   name: "HistoryService",
   fullName: "barnabas.v1.HistoryService",
   methods: {
-    /** Asks each broker for its own history. Needs DESCRIBE on the cluster. */
+    /** Collects the history of each broker. Requires DESCRIBE on the cluster. */
     describeHistory: {
       name: "DescribeHistory",
       requestType: DescribeHistoryRequest,

@@ -10,60 +10,62 @@ import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
 import { ConsumedRecord, IsolationLevel, Record } from "./record.js";
 
-/** How much durability an answer promises. */
+/** The durability that a successful response guarantees. */
 export enum Acks {
   /** UNSPECIFIED - The same as ALL. */
   UNSPECIFIED = 0,
-  /** ALL - Every in-sync replica has the records as durably as flush.messages asks; Kafka's acks=all. */
+  /** ALL - Every in-sync replica has stored the records as durably as flush.messages requires; Kafka's acks=all. */
   ALL = 1,
-  /** LEADER - The leader has them; Kafka's acks=1. */
+  /** LEADER - The leader has stored the records; Kafka's acks=1. */
   LEADER = 2,
-  /** NONE - No promise and, on ProduceStream, no answer; Kafka's acks=0. */
+  /** NONE - No guarantee, and no response on ProduceStream; Kafka's acks=0. */
   NONE = 3,
 }
 
-/** Batches or records for partitions. */
+/** Batches or records to append. */
 export interface ProduceRequest {
   /** Default ALL. */
   acks: Acks;
   /**
-   * How long to wait for `acks`, in milliseconds; 0 means 30,000. After it the entry fails with
-   * REQUEST_TIMED_OUT, and whether the records stay is unknown.
+   * How long to wait for `acks`, in milliseconds; 0 means 30,000. On timeout the entry fails with REQUEST_TIMED_OUT,
+   * and the records may or may not have been written.
    */
   timeoutMs: number;
-  /** At least one. One request may carry many partitions, and a partition more than once. */
+  /** At least one. A request may contain many partitions, and the same partition more than once. */
   entries: ProduceEntry[];
   /**
-   * Kafka's transactional.id, where batches are transactional; else absent. Their partitions join the transaction
-   * of the batches' producer by themselves; see TransactionService. Not with records (INVALID_REQUEST): those go by
-   * Transact. A batch with a producer id and without the transactional flag is a whole transaction: see direct_commits of
+   * Kafka's transactional.id; set it only for transactional batches. Their partitions are added to the producer's
+   * transaction automatically; see TransactionService. Not allowed with records (INVALID_REQUEST): use Transact for
+   * those. A batch that has a producer id but no transactional flag is a complete transaction: see direct_commits in
    * InitTransactionsResponse.
    */
   transactionalId?:
     | string
     | undefined;
   /**
-   * For Produce with records: chosen by the client, another one for each request, and the same when that is sent
-   * again, to whatever node. What was written is not written again for 10 minutes at least; the answer tells where it
-   * stands. 1 to 255 characters. Needs acks ALL; the records of one partition make one batch (MESSAGE_TOO_LARGE).
+   * Makes Produce with records idempotent. The client chooses a unique id for each request and reuses it for retries,
+   * to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. 1 to 255
+   * characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE).
    */
   requestId?:
     | string
     | undefined;
   /**
-   * Transactional batches join no transaction at the coordinator: it notes their partitions, where the producer then
-   * writes without asking until its epoch is raised. See leader_commits of InitTransactionsResponse.
+   * Registers the partitions of transactional batches with the coordinator instead of adding them to a transaction. The
+   * producer can then write to them without contacting the coordinator until its epoch is bumped. See leader_commits in
+   * InitTransactionsResponse.
    */
   registersPartitions?: boolean | undefined;
 }
 
-/** What goes to one partition, or, as records, to one topic. */
+/** The data for one partition or, in the case of records, for one topic. */
 export interface ProduceEntry {
-  /** Topic name. Unknown topics are created only where auto.create.topics.enable is true. */
+  /** Topic name. An unknown topic is created only if auto.create.topics.enable is true. */
   topic: string;
   /**
-   * Partition, from 0. Required with `batch` and on brokers. A gateway that gets records without
-   * it picks by the key's hash as Kafka's default partitioner does (murmur2), else sticky.
+   * Partition number, starting at 0. Required with `batch`, and on brokers. If it is absent, a gateway partitions
+   * records by key hash, like Kafka's default partitioner (murmur2), and uses sticky partitioning for records without a
+   * key.
    */
   partition?: number | undefined;
   payload?:
@@ -72,127 +74,130 @@ export interface ProduceEntry {
     | { $case: "conditional"; conditional: ConditionalAppend }
     | undefined;
   /**
-   * The highest leader epoch of the partition that the client knows; absent or -1 if none. A server
-   * that knows only lower ones is behind (a leader that has been succeeded and has not heard of it):
-   * it refuses the entry with UNKNOWN_LEADER_EPOCH and writes nothing, so that it cannot say of a
-   * sequence what only its successor knows (KIP-320).
+   * The highest leader epoch that the client has seen for the partition; absent or -1 if none. A server that knows only
+   * lower epochs is stale, such as a former leader that has not learned of its successor. It rejects the entry with
+   * UNKNOWN_LEADER_EPOCH and writes nothing, so it never validates sequence numbers against outdated state (KIP-320).
    */
   currentLeaderEpoch?:
     | number
     | undefined;
   /**
-   * W3C trace context of the sender of the entry. Servers that trace record their part of it; absent: the call's
-   * `traceparent` header, if it has one. Any other text counts as absent.
+   * The sender's W3C trace context, under which servers with tracing enabled record their spans. If absent, the call's
+   * `traceparent` header is used, if any. A malformed value is treated as absent.
    */
   traceparent?: string | undefined;
 }
 
 /**
- * Appended only if nothing has come since the client looked: all conditions hold when the leader appends, or the entry
- * fails with APPEND_CONFLICT and nothing of it is written. At least one condition. Records of an entry stand together.
- * A batch with producer id and sequence, or a request with a request_id, may be sent again: what was written is found.
+ * An append with optimistic concurrency control. All conditions must hold when the leader appends; otherwise the entry
+ * fails with APPEND_CONFLICT and none of it is written. At least one condition is required. The records of an entry are
+ * written contiguously. A batch with a producer id and sequence number, or a request with a request_id, is safe to
+ * retry: the server recognizes the earlier write.
  */
 export interface ConditionalAppend {
   payload?:
     | { $case: "batch"; batch: Buffer }
     | { $case: "records"; records: RecordList }
     | undefined;
-  /** The partition's log ends here: the offset that its next record gets. Markers of transactions take offsets too. */
+  /**
+   * The expected log end offset, which is the offset of the partition's next record. Transaction markers also occupy
+   * offsets.
+   */
   expectedEndOffset?:
     | number
     | undefined;
-  /** What the client knows of keys. Needs key.index.enable on the topic (INVALID_REQUEST). At most 100. */
+  /** The expected last offsets of up to 100 keys. Requires key.index.enable on the topic (INVALID_REQUEST otherwise). */
   keys: ExpectedKey[];
 }
 
-/** The last record that a client knows of a key. */
+/** The record that the client expects to be the latest for a key. */
 export interface ExpectedKey {
   /** The key. */
   key: Buffer;
-  /** Offset of its last record, tombstones included; -1: the key has none. */
+  /** Offset of the key's last record, including tombstones; -1 if the key must have no records. */
   lastOffset: number;
 }
 
 /** A list of records. */
 export interface RecordList {
-  /** In order. */
+  /** The records, in order. */
   records: Record[];
 }
 
-/** What became of each entry. */
+/** The result of each entry. */
 export interface ProduceResponse {
   /**
-   * In the order of the request's entries; entries of records that a gateway spread over several
-   * partitions have one result for each partition.
+   * In the order of the request's entries. An entry whose records a gateway spread over several partitions has one
+   * result per partition.
    */
   results: ProduceResult[];
   /**
-   * The caller is over its quota: a call waited this many milliseconds, or its stream is not read from for so long.
-   * Absent: it is not.
+   * Set if the caller has exceeded its quota: the milliseconds for which the call was delayed, or for which the server
+   * stops reading the stream.
    */
   throttleTimeMs?: number | undefined;
 }
 
-/** What became of one entry. */
+/** The result of one entry. */
 export interface ProduceResult {
   /** Index of the entry in the request. */
   entry: number;
   /** Topic name. */
   topic: string;
-  /** Partition appended to. */
+  /** The partition that the records were appended to. */
   partition: number;
   /** Offset of the entry's first record; -1 on failure and with acks 0. */
   baseOffset: number;
-  /** Broker's time of the append in milliseconds where the topic has LogAppendTime, else -1. */
+  /** The broker's append time in milliseconds if the topic uses LogAppendTime; otherwise -1. */
   logAppendTimeMs: number;
   /**
-   * First offset the partition still has; -1 on failure, with acks 0, and where a gateway has
-   * batched the records with those of others.
+   * The partition's log start offset. It is -1 on failure, with acks 0, and if a gateway batched the records with those
+   * of other requests.
    */
   logStartOffset: number;
   /** Absent on success. */
   error:
     | Error
     | undefined;
-  /** Which records of the entry went here, as indexes into its record list. Empty when all did. */
+  /** The records that went to this partition, as indexes into the entry's record list. Empty if all of them did. */
   recordIndexes: number[];
 }
 
 /** One request on a ProduceStream. */
 export interface ProduceStreamRequest {
-  /** Chosen by the client, below 2^53, unique among its requests on their way on this stream. */
+  /** Chosen by the client. Must be below 2^53 and unique among the in-flight requests on this stream. */
   correlationId: number;
-  /** What to append. */
+  /** The data to append. */
   request:
     | ProduceRequest
     | undefined;
   /**
-   * The client takes the results of one request in several answers, so that entries which are done need
-   * not wait for others that are slow. A server may answer at once all the same.
+   * Allows the server to split the results of this request over several responses, so that finished entries do not wait
+   * for slow ones. The server may still send a single response.
    */
   answerEarly: boolean;
   /**
    * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
    * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-   * at least.
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+   * 30,000 ms.
    */
   heartbeat?: boolean | undefined;
 }
 
-/** One answer on a ProduceStream. */
+/** One response on a ProduceStream. */
 export interface ProduceStreamResponse {
-  /** The request's. */
+  /** The correlation id of the request. */
   correlationId: number;
-  /** What became of its entries; absent when `error` is set. With `more`, of some of them. */
+  /** The results of the request's entries, or of some of them if `more` is set. Absent if `error` is set. */
   response:
     | ProduceResponse
     | undefined;
-  /** Set when the request as a whole was refused; the stream goes on. */
+  /** Set if the whole request was rejected. The stream stays open. */
   error:
     | Error
     | undefined;
-  /** Other results of this request follow under the same correlation id. Never without `answer_early`. */
+  /** More results for this request follow under the same correlation id. Set only if the request had `answer_early`. */
   more: boolean;
   /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
@@ -201,7 +206,7 @@ export interface ProduceStreamResponse {
   heartbeat?: boolean | undefined;
 }
 
-/** What a client says on a Fetch stream. */
+/** A client message on a Fetch stream. */
 export interface FetchRequest {
   request?:
     | { $case: "subscribe"; subscribe: FetchSubscribe }
@@ -211,28 +216,28 @@ export interface FetchRequest {
   /**
    * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
    * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-   * at least.
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+   * 30,000 ms.
    */
   heartbeat?: boolean | undefined;
 }
 
-/** Asks for a partition's batches from an offset on. */
+/** Subscribes to a partition's batches, starting at an offset. */
 export interface FetchSubscribe {
-  /** Chosen by the client, unique among the stream's live subscriptions. */
+  /** Chosen by the client. Must be unique among the stream's active subscriptions. */
   subscriptionId: number;
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /**
-   * First offset wanted. The first batch may begin before it: skip what is below. Outside of the
-   * log: the subscription ends with OFFSET_OUT_OF_RANGE.
+   * The first offset to fetch. The first batch may start earlier; the client must skip the records below this offset.
+   * If the offset is outside the log, the subscription ends with OFFSET_OUT_OF_RANGE.
    */
   offset: number;
   /**
-   * The leader epoch that the client knows; -1 or absent if none. Older than the leader's:
-   * FENCED_LEADER_EPOCH, except at a gateway, which follows leaders itself; newer: UNKNOWN_LEADER_EPOCH.
+   * The leader epoch known to the client; -1 or absent if none. An epoch older than the leader's fails with
+   * FENCED_LEADER_EPOCH, except at a gateway, which tracks leaders itself. A newer one fails with UNKNOWN_LEADER_EPOCH.
    */
   leaderEpoch?:
     | number
@@ -240,53 +245,51 @@ export interface FetchSubscribe {
   /** Default READ_UNCOMMITTED. */
   isolationLevel: IsolationLevel;
   /**
-   * At most this many bytes of batches in one message, but always at least one batch; 0 means
-   * 1,048,576 (Kafka's max.partition.fetch.bytes).
+   * Maximum bytes of batches per message; at least one batch is always sent. 0 means 1,048,576 (Kafka's
+   * max.partition.fetch.bytes).
    */
   maxBytes: number;
-  /** Hold data back until this many bytes are readable ... */
+  /** Delay sending until this many bytes are readable or `max_wait_ms` expires. */
   minBytes: number;
-  /** ... or this many milliseconds have passed since the first was; 0 means 500. */
+  /** Maximum wait for `min_bytes`, in milliseconds from when the first byte became readable; 0 means 500. */
   maxWaitMs: number;
   /**
-   * The leader epoch in the header of the batch that holds the record before `offset`, where the
-   * client has read it; -1 or absent otherwise. If the leader's log has no such epoch there, records
-   * that the client has read are gone (an unclean election): the subscription ends with
-   * OFFSET_OUT_OF_RANGE and `diverging` (KIP-320). Newer than the epoch of the broker, which is then
-   * behind what the client has read: UNKNOWN_LEADER_EPOCH. A topic that was deleted and made again
-   * begins with epoch 0: a client that sees another topic id must not send an epoch of the old one.
+   * The leader epoch in the header of the batch that contains the record before `offset`, if the client has read it;
+   * otherwise -1 or absent. If the leader's log does not have that epoch at that offset, records that the client has
+   * read were lost in an unclean election, and the subscription ends with OFFSET_OUT_OF_RANGE and `diverging`
+   * (KIP-320). If it is newer than the broker's epoch, the broker is stale and returns UNKNOWN_LEADER_EPOCH. A
+   * re-created topic starts at epoch 0, so a client that sees a new topic id must not send an epoch from the old topic.
    */
   lastFetchedEpoch?:
     | number
     | undefined;
   /**
-   * The rack in which the client stands (Kafka's client.rack); absent or empty if it does not say. A
-   * leader in another rack may then name a replica to read from instead, in `preferred_read_replica`,
-   * and followers serve the subscription up to the high watermark that they know (KIP-392). A follower
-   * that has not reached `offset` ends it with OFFSET_NOT_AVAILABLE: go back to the leader.
+   * The client's rack (Kafka's client.rack); absent or empty if unspecified. If it is set, a leader in another rack may
+   * redirect the client with `preferred_read_replica`, and followers serve the subscription up to their own high
+   * watermark (KIP-392). A follower that has not reached `offset` ends the subscription with OFFSET_NOT_AVAILABLE; the
+   * client should then return to the leader.
    */
   rack?:
     | string
     | undefined;
   /**
-   * The topic's id, where the client knows which topic it wants to read; absent or empty: the one that has the
-   * name there. A node whose topic of that name is another one, made before or after it, ends the
-   * subscription with INCONSISTENT_TOPIC_ID: one of the two is behind.
+   * The expected topic id; absent or empty accepts any topic with this name. If the node has an older or newer topic
+   * under the name, the subscription ends with INCONSISTENT_TOPIC_ID: either the client or the node has stale metadata.
    */
   topicId?: string | undefined;
 }
 
 /** Ends a subscription. */
 export interface FetchUnsubscribe {
-  /** The one given at subscribe. */
+  /** The id given in FetchSubscribe. */
   subscriptionId: number;
 }
 
 /** Grants credit. */
 export interface FetchCredit {
   /**
-   * Added to the stream's credit. The server sends while credit is above 0 and may overdraw it by
-   * one message. A stream starts with none.
+   * Added to the stream's credit, which starts at 0. The server sends while the credit is positive and may overdraw it
+   * by one message.
    */
   bytes: number;
   /**
@@ -296,43 +299,46 @@ export interface FetchCredit {
   acceptsMore?: boolean | undefined;
 }
 
-/** What a server says on a Fetch stream. */
+/** A server message on a Fetch stream. */
 export interface FetchResponse {
-  /** Whose data this is. */
+  /** The subscription that this message belongs to. */
   subscriptionId: number;
   /**
-   * Whole record batches, format v2, one after another, all below the high watermark. Empty in a
-   * message that only reports state.
+   * Complete, concatenated record batches in format v2, all below the high watermark. Empty in a message that only
+   * reports state.
    */
   batches: Buffer;
-  /** First offset not yet committed, exclusive end of what may be read. */
+  /** The first uncommitted offset. Only records below it can be read. */
   highWatermark: number;
-  /** First offset that the partition still has. */
+  /** The first offset that the partition still retains. */
   logStartOffset: number;
-  /** First offset of an undecided transaction, or the high watermark. */
+  /** The first offset of an undecided transaction, or the high watermark if there is none. */
   lastStableOffset: number;
   /** The leader's epoch. */
   leaderEpoch: number;
-  /** Offset that follows the last batch of this message: where to subscribe again after a loss. */
+  /** The offset after the last batch in this message. Resubscribe from here if the stream is lost. */
   nextOffset: number;
-  /** The subscription is over; subscribe again if there is more to read. See `error`. */
+  /** The subscription has ended; see `error`. Subscribe again to continue reading. */
   ended: boolean;
-  /** Why it ended; absent when the client asked for it. */
+  /** Why the subscription ended; absent if the client unsubscribed. */
   error:
     | Error
     | undefined;
   /**
-   * Set when it ended because the log is not the one that the client has read: see
-   * last_fetched_epoch. Where to subscribe again to read what has come in place of what is gone.
+   * Set if the subscription ended because the log diverges from what the client has read; see last_fetched_epoch. Gives
+   * the offset from which to resubscribe to read the records that replaced the lost ones.
    */
   diverging:
     | DivergingLog
     | undefined;
-  /** Set when it ended because another replica, on this broker, is nearer to the client: subscribe there. */
+  /**
+   * Set if the subscription ended because another replica is closer to the client: the id of the broker to subscribe
+   * at.
+   */
   preferredReadReplica?:
     | number
     | undefined;
-  /** The caller is over its quota: the next batches follow after this many milliseconds. Absent: it is not. */
+  /** Set if the caller has exceeded its quota: the next batches follow after this many milliseconds. */
   throttleTimeMs?:
     | number
     | undefined;
@@ -357,15 +363,15 @@ export interface FetchResponseList {
   responses: FetchResponse[];
 }
 
-/** Where a log parts from what a client has read of it. */
+/** The point at which a log diverges from what a client has read. */
 export interface DivergingLog {
   /** The largest leader epoch in the log that is not above the client's; -1 if there is none. */
   leaderEpoch: number;
-  /** From this offset on, at the latest, the client has read something else. */
+  /** The client's records differ from the log at this offset or earlier. */
   endOffset: number;
 }
 
-/** Where to begin reading. */
+/** Where to start reading. */
 export interface StartPosition {
   position?:
     | { $case: "earliest"; earliest: boolean }
@@ -375,29 +381,32 @@ export interface StartPosition {
     | undefined;
 }
 
-/** Asks for a topic's records. */
+/** Requests a topic's records. */
 export interface ConsumeRequest {
   /** Topic name. */
   topic: string;
-  /** Partitions to read. Empty means all; without stop_at_end a gateway then also reads partitions that are added later. */
+  /**
+   * Partitions to read; empty means all. In that case, unless stop_at_end is set, a gateway also reads partitions that
+   * are added later.
+   */
   partitions: number[];
-  /** Where to begin; default the end. */
+  /** Where to start reading. Default: the end. */
   start:
     | StartPosition
     | undefined;
-  /** End the stream after this many records; 0 means never. */
+  /** End the stream after this many records; 0 means no limit. */
   maxRecords: number;
   /**
-   * End the stream when every partition has been read up to the high watermark that it had when the call
-   * came in. It ends with OK only then: partitions that cannot be read are waited for up to 30,000 ms, or
-   * four fifths of the call's deadline; then the call fails with what keeps the first of them from being read.
+   * End the stream once every partition has been read up to its high watermark at the time of the call. Only then does
+   * the call end with OK. The server waits for unavailable partitions for up to 30,000 ms, or four fifths of the call's
+   * deadline, and then fails the call with the error of the first such partition.
    */
   stopAtEnd: boolean;
   /** Default READ_UNCOMMITTED. */
   isolationLevel: IsolationLevel;
   /**
-   * The rack in which the client stands (Kafka's client.rack); absent or empty if it does not say. Brokers
-   * that follow then serve the call too, up to the high watermark that they know.
+   * The client's rack (Kafka's client.rack); absent or empty if unspecified. If it is set, followers also serve the
+   * call, up to their own high watermark.
    */
   rack?:
     | string
@@ -406,24 +415,24 @@ export interface ConsumeRequest {
   positions?: ConsumePositions | undefined;
 }
 
-/** Some records. */
+/** The next records and state changes of a Consume call. */
 export interface ConsumeResponse {
   /** Ordered within each partition. */
   records: ConsumedRecord[];
   /**
-   * Partitions that cannot be read now, and those that can be read again. A partition is named whenever this
-   * changes for it; one that was never named can be read. The records of the others go on meanwhile.
+   * Partitions that have become unavailable or available again. A partition is listed whenever its state changes; one
+   * that was never listed is available. Records from the other partitions continue to arrive.
    */
   partitions: ConsumedPartition[];
-  /** The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not. */
+  /** Set if the caller has exceeded its quota: the next records follow after this many milliseconds. */
   throttleTimeMs?:
     | number
     | undefined;
   /**
-   * Where partitions stand before the records of this message. Each partition's starting position is reported before
-   * or with its first record. A later position is reported when it passes offsets without records, such as transaction
-   * markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position to
-   * `offset + 1` with each record, and pass the result in the next request. Absent: nothing to report.
+   * The positions of partitions before the records of this message. Each partition's starting position is reported
+   * before or with its first record. A later position is reported when it passes offsets without records, such as
+   * transaction markers. To resume without a gap, merge these into one ConsumePositions, advance a partition's position
+   * to `offset + 1` with each record, and pass the result in the next request. Absent if there is nothing to report.
    */
   positions?:
     | ConsumePositions
@@ -456,36 +465,36 @@ export interface ConsumePositions {
 
 /** A reader's position in one partition. */
 export interface ConsumePosition {
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /** The next offset to read. */
   offset: number;
 }
 
-/** Whether a partition of a Consume call can be read. */
+/** The availability of one partition in a Consume call. */
 export interface ConsumedPartition {
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /**
-   * Why it cannot be read now: LEADER_NOT_AVAILABLE, for example. Its records follow once it can. Absent when it
-   * can be read again.
+   * Why the partition is unavailable, such as LEADER_NOT_AVAILABLE. Its records follow once it recovers. Absent if it
+   * is available again.
    */
   error: Error | undefined;
 }
 
-/** Asks for offsets. */
+/** Requests offsets. */
 export interface ListOffsetsRequest {
-  /** Partitions and what to look for. */
+  /** The partitions, and the offset to look up in each. */
   entries: ListOffsetsEntry[];
   /** READ_COMMITTED makes `latest` the last stable offset. Default READ_UNCOMMITTED. */
   isolationLevel: IsolationLevel;
 }
 
-/** One question. */
+/** One offset lookup. */
 export interface ListOffsetsEntry {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   spec?:
     | { $case: "earliest"; earliest: boolean }
@@ -499,16 +508,15 @@ export interface ListOffsetsEntry {
     | { $case: "endOfEpoch"; endOfEpoch: number }
     | undefined;
   /**
-   * The highest leader epoch of the partition that the client knows; absent or -1 if none. A server
-   * that knows only lower ones is behind, and would answer of a log that is not the partition's any
-   * more: it refuses the entry with UNKNOWN_LEADER_EPOCH (KIP-320).
+   * The highest leader epoch that the client has seen for the partition; absent or -1 if none. A server that knows only
+   * lower epochs would answer from an outdated log, so it rejects the entry with UNKNOWN_LEADER_EPOCH (KIP-320).
    */
   currentLeaderEpoch?:
     | number
     | undefined;
   /**
-   * The topic's id, where the client knows which topic it means; absent or empty: the one that has the name
-   * there. Otherwise INCONSISTENT_TOPIC_ID, as for FetchSubscribe.
+   * The expected topic id; absent or empty accepts any topic with this name. A mismatch is INCONSISTENT_TOPIC_ID, as in
+   * FetchSubscribe.
    */
   topicId?:
     | string
@@ -517,21 +525,21 @@ export interface ListOffsetsEntry {
   lagFrom?: number | undefined;
 }
 
-/** Answers. */
+/** The result of each lookup. */
 export interface ListOffsetsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: ListOffsetsResult[];
 }
 
-/** One answer. */
+/** The result of one lookup. */
 export interface ListOffsetsResult {
   /** Topic name. */
   topic: string;
-  /** Partition. */
+  /** Partition number. */
   partition: number;
-  /** The offset found, or -1 where no record matches. */
+  /** The offset found, or -1 if no record matches. */
   offset: number;
-  /** Timestamp of the record found, in milliseconds; -1 for earliest, latest and no match. */
+  /** Timestamp of the record found, in milliseconds; -1 for earliest and latest, and if no record matches. */
   timestampMs: number;
   /** Leader epoch of the record found; -1 if unknown. */
   leaderEpoch: number;
@@ -547,69 +555,78 @@ export interface ListOffsetsResult {
   lag?: number | undefined;
 }
 
-/** Asks for a producer id. */
+/** Requests a producer id. */
 export interface InitProducerIdRequest {
 }
 
-/** A producer id that no other producer has. */
+/** A producer id that is unique in the cluster. */
 export interface InitProducerIdResponse {
-  /** For the batch header. */
+  /** The producer id to put in batch headers. */
   producerId: number;
-  /** For the batch header. */
+  /** The producer epoch to put in batch headers. */
   producerEpoch: number;
 }
 
-/** Asks for the removal of old records. */
+/** Requests the deletion of old records. */
 export interface DeleteRecordsRequest {
-  /** Partitions and where to cut. */
+  /** The partitions, and the new log start offset of each. */
   entries: DeleteRecordsEntry[];
 }
 
-/** One cut. */
+/** The records to delete from one partition. */
 export interface DeleteRecordsEntry {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Everything below goes; -1 means the high watermark. Above it: OFFSET_OUT_OF_RANGE. */
+  /**
+   * Records below this offset are deleted; -1 means the high watermark. An offset above the high watermark is
+   * OFFSET_OUT_OF_RANGE.
+   */
   beforeOffset: number;
 }
 
-/** Answers. */
+/** The result for each partition. */
 export interface DeleteRecordsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   results: DeleteRecordsResult[];
 }
 
-/** One answer. */
+/** The result for one partition. */
 export interface DeleteRecordsResult {
   /** Topic name. */
   topic: string;
-  /** Partition. */
+  /** Partition number. */
   partition: number;
-  /** The log start offset now; -1 on failure. */
+  /** The new log start offset; -1 on failure. */
   logStartOffset: number;
   /** Absent on success. */
   error:
     | Error
     | undefined;
-  /** Records of queues among the deleted ones whose time had not come: they are never delivered. Absent: none. */
+  /**
+   * The number of deleted records that were delayed queue messages not yet due. They will never be delivered. Absent if
+   * there were none.
+   */
   waitingRecords?: number | undefined;
 }
 
-/** Asks for records of one key. */
+/** Requests the records of one key. */
 export interface ReadKeyRequest {
-  /** Topic name. Its key.index.enable is true, else INVALID_REQUEST. */
+  /** Topic name. The topic must have key.index.enable set to true (INVALID_REQUEST otherwise). */
   topic: string;
-  /** Partition, from 0. Absent: where the key belongs by Kafka's default partitioner (murmur2). */
+  /**
+   * Partition number, starting at 0. If absent, the partition that Kafka's default partitioner (murmur2) chooses for
+   * the key.
+   */
   partition?:
     | number
     | undefined;
   /** The key. */
   key: Buffer;
-  /** First offset wanted; 0: from the oldest record that there is. */
+  /** The first offset to read; 0 starts at the oldest retained record. */
   offset: number;
-  /** Records in one answer at most; 0 means 1,000. There may be fewer: an answer stays near 1 MiB. */
+  /** Maximum records per response; 0 means 1,000. There may be fewer, because a response is limited to about 1 MiB. */
   maxRecords: number;
   /** Default READ_UNCOMMITTED. */
   isolationLevel: IsolationLevel;
@@ -617,15 +634,15 @@ export interface ReadKeyRequest {
 
 /** Records of one key. */
 export interface ReadKeyResponse {
-  /** In order. */
+  /** The records, in order. */
   records: ConsumedRecord[];
   /** Partition of the key. */
   partition: number;
-  /** Where to go on. */
+  /** The `offset` to request for the next page. */
   nextOffset: number;
   /**
-   * The history has been read up to here, `next_offset` included, when next_offset is not below it: the high watermark,
-   * or the last stable offset with READ_COMMITTED.
+   * The high watermark, or the last stable offset with READ_COMMITTED. The key's history is complete when `next_offset`
+   * has reached this offset.
    */
   endOffset: number;
   /** Absent on success. */
@@ -3600,8 +3617,8 @@ export const ReadKeyResponse = {
 };
 
 /**
- * Writing to and reading from partitions. Served by gateways, which route each part to its
- * leader, and by brokers, which answer NOT_LEADER_OR_FOLLOWER for partitions they do not lead.
+ * Writes to and reads from partitions. Gateways route each part of a request to the partition's leader. Brokers return
+ * NOT_LEADER_OR_FOLLOWER for partitions that they do not lead.
  */
 export type LogServiceDefinition = typeof LogServiceDefinition;
 export const LogServiceDefinition = {
@@ -3609,10 +3626,9 @@ export const LogServiceDefinition = {
   fullName: "barnabas.v1.LogService",
   methods: {
     /**
-     * Appends to one or more partitions and answers when `acks` is satisfied for each. Failures of
-     * single entries are in their results; the call itself fails only if none could be tried.
-     * Never retried by the transport: retry yourself, with producer id and sequence in the batch if
-     * duplicates matter.
+     * Appends to one or more partitions and responds when `acks` is satisfied for each. Each entry reports its own error;
+     * the call itself fails only if no entry could be attempted. The transport never retries it. Retry in the client,
+     * with a producer id and sequence number in the batch if duplicates matter.
      */
     produce: {
       name: "Produce",
@@ -3623,10 +3639,9 @@ export const LogServiceDefinition = {
       options: {},
     },
     /**
-     * The pipelined twin of Produce: many requests on their way at once, each answered under its
-     * correlation id. Entries of one partition are appended in the order they were sent; answers may
-     * come in another order. With acks 0 there is no answer. The server stops reading the stream
-     * while too many bytes wait for the disk.
+     * The pipelined form of Produce: many requests can be in flight, and responses are matched by correlation id. Entries
+     * for one partition are appended in the order sent, but responses may arrive out of order. With acks 0 there is no
+     * response. The server stops reading the stream while too many bytes are waiting to be written to disk.
      */
     produceStream: {
       name: "ProduceStream",
@@ -3637,8 +3652,8 @@ export const LogServiceDefinition = {
       options: {},
     },
     /**
-     * Pushes record batches of many partitions as they become readable, within the byte credit that
-     * the client grants. docs/protocols/fetch.md has the sequence.
+     * Pushes record batches from many partitions as they become readable, within the byte credit that the client grants.
+     * See docs/protocols/fetch.md for the message sequence.
      */
     fetch: {
       name: "Fetch",
@@ -3649,9 +3664,9 @@ export const LogServiceDefinition = {
       options: {},
     },
     /**
-     * Streams the records of one topic: the reader for clients without batch code. Backed by gRPC's
-     * own flow control: a client that does not read stops the server from sending. A partition that cannot be
-     * read now does not hold up the others: it is named in `partitions`, and its records follow.
+     * Streams the records of one topic, for clients that do not decode record batches. It relies on gRPC flow control:
+     * the server stops sending while the client does not read. An unavailable partition does not block the others: it is
+     * reported in `partitions`, and its records follow later.
      */
     consume: {
       name: "Consume",
@@ -3661,7 +3676,7 @@ export const LogServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** Finds offsets by time, at the ends of partitions, or the first record at or after an offset. */
+    /** Looks up offsets: by timestamp, at the start or end of a partition, or of the first record at or after an offset. */
     listOffsets: {
       name: "ListOffsets",
       requestType: ListOffsetsRequest,
@@ -3670,7 +3685,7 @@ export const LogServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Hands out a producer id for idempotent writes (KIP-98). */
+    /** Allocates a producer id for idempotent writes (KIP-98). */
     initProducerId: {
       name: "InitProducerId",
       requestType: InitProducerIdRequest,
@@ -3679,7 +3694,7 @@ export const LogServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Raises log start offsets: records before them are gone for good. */
+    /** Advances log start offsets, which permanently deletes the records before them. */
     deleteRecords: {
       name: "DeleteRecords",
       requestType: DeleteRecordsRequest,
@@ -3688,7 +3703,10 @@ export const LogServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The history of one key, page by page, without reading its partition. Needs key.index.enable on the topic. */
+    /**
+     * Returns the records of one key, a page at a time, without scanning the partition. Requires key.index.enable on the
+     * topic.
+     */
     readKey: {
       name: "ReadKey",
       requestType: ReadKeyRequest,

@@ -11,61 +11,64 @@ import { Error } from "./error.js";
 
 /** A broker. */
 export interface Broker {
-  /** Its node.id. */
+  /** The broker's node.id. */
   id: number;
-  /** Where clients reach it. */
+  /** The host advertised to clients. */
   host: string;
-  /** Where clients reach it. */
+  /** The port advertised to clients. */
   port: number;
-  /** Its broker.rack; empty if it has none. */
+  /** The broker's broker.rack; empty if it has none. */
   rack: string;
-  /** Registered but not serving: starting, silent or shutting down. */
+  /** The broker is registered but not serving: it is starting, unresponsive or shutting down. */
   fenced: boolean;
-  /** Serving, but about to stop: gets no new leaderships. */
+  /** The broker is still serving but is about to stop, and is not elected leader of any more partitions. */
   inControlledShutdown: boolean;
-  /** To be emptied: gets no new replicas. */
+  /** The broker is being decommissioned and is assigned no new replicas. */
   decommissioning: boolean;
-  /** The machine on which it runs (its barnabas.machine); absent if it has not said. */
+  /** The machine that the broker runs on (its barnabas.machine); absent if not reported. */
   machine?: string | undefined;
 }
 
 /** A topic. */
 export interface Topic {
-  /** Its name. */
+  /** Topic name. */
   name: string;
-  /** Its id, a UUID in base64url as Kafka prints it: a topic created again has another. */
+  /** Topic id: a UUID in base64url, as Kafka prints it. A re-created topic gets a new id. */
   topicId: string;
-  /** Barnabas' own (`__consumer_offsets` and such). */
+  /** True for internal topics, such as `__consumer_offsets`. */
   internal: boolean;
-  /** By partition number. */
+  /** Sorted by partition number. */
   partitions: Partition[];
-  /** Set instead of everything but the name when the topic cannot be described. */
+  /** Set if the topic cannot be described. The only other field set is then the name. */
   error: Error | undefined;
 }
 
 /** A partition. */
 export interface Partition {
-  /** From 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Broker id of the leader, or -1 if there is none now. */
+  /** Broker id of the leader, or -1 if the partition has no leader. */
   leader: number;
-  /** Grows with each change of leader; -1 if there never was one. */
+  /** Increases with each leader change; -1 if the partition has never had a leader. */
   leaderEpoch: number;
-  /** Broker ids, the preferred leader first. */
+  /** Broker ids of the replicas, with the preferred leader first. */
   replicas: number[];
-  /** Those of them that are in sync. */
+  /** The in-sync replicas. */
   isr: number[];
-  /** Not in sync, but known to hold everything committed: may lead when no replica in sync is left (KIP-966). */
+  /**
+   * Replicas that are out of sync but known to have all committed records. They can be elected if no in-sync replica is
+   * left (KIP-966).
+   */
   eligibleLeaderReplicas: number[];
-  /** Those of them that a reassignment under way adds. */
+  /** Replicas that an ongoing reassignment is adding. */
   addingReplicas: number[];
-  /** Those of them that a reassignment under way removes. */
+  /** Replicas that an ongoing reassignment is removing. */
   removingReplicas: number[];
-  /** Grows with each change of the partition. */
+  /** Increases with each change to the partition's state. */
   partitionEpoch: number;
   /**
-   * Replicas in sync that have lost records which no other is known to have. The leader refuses everything until
-   * ElectLeaders with UNCLEAN accepts the loss.
+   * In-sync replicas that have lost records which no other replica is known to have. The leader rejects all requests
+   * until ElectLeaders with UNCLEAN accepts the loss.
    */
   lostReplicas: LostReplica[];
 }
@@ -74,63 +77,63 @@ export interface Partition {
 export interface LostReplica {
   /** Broker id. */
   brokerId: number;
-  /** The first offset that is lost, or -1 if it is not known. */
+  /** The first lost offset, or -1 if unknown. */
   fromOffset: number;
-  /** The next offset that is there, or -1 if it is not known. */
+  /** The first offset present after the loss, or -1 if unknown. */
   toOffset: number;
 }
 
-/** Asks for metadata. */
+/** Requests metadata. */
 export interface GetMetadataRequest {
-  /** Topics to describe; empty means all. An unknown one comes back with UNKNOWN_TOPIC_OR_PARTITION. */
+  /** Topics to describe; empty means all. An unknown topic is returned with UNKNOWN_TOPIC_OR_PARTITION. */
   topics: string[];
-  /** Create unknown topics where auto.create.topics.enable is true. */
+  /** Create unknown topics, provided that auto.create.topics.enable is true. */
   allowAutoTopicCreation: boolean;
-  /** Leave topics out altogether. */
+  /** Omit topics from the response. */
   brokersOnly: boolean;
 }
 
-/** Metadata. */
+/** The brokers and the requested topics. */
 export interface GetMetadataResponse {
   /** The cluster's id, a UUID in base64url. */
   clusterId: string;
-  /** Node id of the active controller as last heard, or -1. */
+  /** Node id of the last known active controller, or -1. */
   controllerId: number;
   /** All registered brokers. */
   brokers: Broker[];
-  /** The topics asked for. */
+  /** The requested topics. */
   topics: Topic[];
-  /** Offset in the metadata log up to which this is true: a greater one is newer, from any node. */
+  /** The metadata log offset that this response reflects. Offsets are comparable across nodes: a higher one is newer. */
   metadataOffset: number;
   /**
-   * The node's clock when it answered, in milliseconds since 1970: for clients whose own clocks may be wrong. Absent: an
-   * earlier release has answered.
+   * The node's clock at the time of the response, in milliseconds since the Unix epoch, for clients whose own clock may
+   * be wrong. Absent from older servers.
    */
   timeMs?: number | undefined;
 }
 
-/** Asks for a watch. */
+/** Starts watching metadata. */
 export interface WatchMetadataRequest {
   /** Topics to watch; empty means all. */
   topics: string[];
 }
 
-/** A state or a change. */
+/** The full metadata, or an incremental change. */
 export interface WatchMetadataResponse {
   /**
-   * True for the first message, and again if the node had to load a snapshot: what is not in it is
-   * gone. False: topics and brokers in it have changed, the others have not.
+   * True for the first message, and whenever the node had to load a snapshot: the message replaces all earlier state.
+   * If false, it contains only the topics and brokers that changed.
    */
   full: boolean;
   /** The cluster's id. */
   clusterId: string;
-  /** Node id of the active controller as last heard, or -1. */
+  /** Node id of the last known active controller, or -1. */
   controllerId: number;
-  /** Brokers, all or those changed. */
+  /** All brokers, or those that changed. */
   brokers: Broker[];
-  /** Ids of brokers that are gone. */
+  /** Ids of brokers that were removed. */
   removedBrokers: number[];
-  /** Topics, all or those changed, each whole. */
+  /** All topics, or those that changed. Each is described in full. */
   topics: Topic[];
   /** Names of topics that were deleted. With `full`: the requested topics that do not exist. */
   removedTopics: string[];
@@ -144,7 +147,7 @@ export interface WatchMetadataResponse {
   heartbeat?: boolean | undefined;
 }
 
-/** Asks about the cluster. */
+/** Requests a description of the cluster. */
 export interface DescribeClusterRequest {
 }
 
@@ -152,23 +155,23 @@ export interface DescribeClusterRequest {
 export interface DescribeClusterResponse {
   /** The cluster's id. */
   clusterId: string;
-  /** Node id of the active controller as last heard, or -1. */
+  /** Node id of the last known active controller, or -1. */
   controllerId: number;
   /** All registered brokers. */
   brokers: Broker[];
   /** The Raft voters. */
   controllers: ControllerNode[];
-  /** Offset in the metadata log up to which this is true. */
+  /** The metadata log offset that this response reflects. */
   metadataOffset: number;
 }
 
 /** A controller. */
 export interface ControllerNode {
-  /** Its node.id. */
+  /** The controller's node.id. */
   id: number;
-  /** Where other services reach it. */
+  /** The host advertised to other services. */
   host: string;
-  /** Where other services reach it. */
+  /** The port advertised to other services. */
   port: number;
 }
 
@@ -1231,13 +1234,13 @@ export const ControllerNode = {
   },
 };
 
-/** What the cluster looks like. Served by gateways and brokers from the metadata log they follow. */
+/** Describes the cluster. Gateways and brokers serve it from their copy of the metadata log. */
 export type MetadataServiceDefinition = typeof MetadataServiceDefinition;
 export const MetadataServiceDefinition = {
   name: "MetadataService",
   fullName: "barnabas.v1.MetadataService",
   methods: {
-    /** Brokers, topics, partitions and their leaders, as this node knows them now. */
+    /** Returns the brokers, topics, partitions and leaders currently known to this node. */
     getMetadata: {
       name: "GetMetadata",
       requestType: GetMetadataRequest,
@@ -1246,7 +1249,7 @@ export const MetadataServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The same as a stream: first the state, then each change as it is committed. */
+    /** Streams the same metadata: first the full state, then each change as it is committed. */
     watchMetadata: {
       name: "WatchMetadata",
       requestType: WatchMetadataRequest,
@@ -1255,7 +1258,7 @@ export const MetadataServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** The cluster, its controllers and brokers. */
+    /** Returns the cluster id, the controllers and the brokers. */
     describeCluster: {
       name: "DescribeCluster",
       requestType: DescribeClusterRequest,

@@ -8,17 +8,17 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 
-/** Which records a reader may see. */
+/** Controls which records a consumer can read. */
 export enum IsolationLevel {
   /** UNSPECIFIED - The same as READ_UNCOMMITTED, Kafka's default. */
   UNSPECIFIED = 0,
-  /** READ_UNCOMMITTED - Everything below the high watermark. */
+  /** READ_UNCOMMITTED - All records below the high watermark. */
   READ_UNCOMMITTED = 1,
-  /** READ_COMMITTED - Nothing at or above the last stable offset. */
+  /** READ_COMMITTED - Only records below the last stable offset. */
   READ_COMMITTED = 2,
 }
 
-/** A named value beside a record's own. Names may repeat; order is kept. */
+/** A record header. Names may repeat, and their order is preserved. */
 export interface Header {
   /** Name, UTF-8. */
   key: string;
@@ -26,32 +26,32 @@ export interface Header {
   value?: Buffer | undefined;
 }
 
-/** A record as a thin client writes it. Clients that batch send record batches instead. */
+/** A record as written by a thin client. Clients that do their own batching send record batches instead. */
 export interface Record {
-  /** Absent means null: the partition is then chosen without regard to the record. */
+  /** Absent means null, in which case the choice of partition does not depend on the record. */
   key?:
     | Buffer
     | undefined;
-  /** Absent means null: a tombstone in a compacted topic. */
+  /** Absent means null, which is a tombstone in a compacted topic. */
   value?:
     | Buffer
     | undefined;
-  /** In order. */
+  /** The headers, in order. */
   headers: Header[];
-  /** Milliseconds since the Unix epoch. Default: when the server took the record in. */
+  /** Milliseconds since the Unix epoch. Default: the time at which the server received the record. */
   timestampMs?: number | undefined;
 }
 
-/** A record as it stands in the log. */
+/** A record as stored in the log. */
 export interface ConsumedRecord {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Place in the partition; grows by one a record, with gaps where records were removed. */
+  /** Position in the partition. Offsets increase by one per record, with gaps where records were removed. */
   offset: number;
   /**
-   * Milliseconds since the Unix epoch: the producer's, or the broker's where the topic has
+   * Milliseconds since the Unix epoch. Set by the producer, or by the broker if the topic has
    * message.timestamp.type=LogAppendTime.
    */
   timestampMs: number;
@@ -63,7 +63,7 @@ export interface ConsumedRecord {
   value?:
     | Buffer
     | undefined;
-  /** In order. */
+  /** The headers, in order. */
   headers: Header[];
 }
 

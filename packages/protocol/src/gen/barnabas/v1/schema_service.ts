@@ -7,86 +7,95 @@
 /* eslint-disable */
 import _m0 from "protobufjs/minimal.js";
 
-/** In which language a schema is written. */
+/** The schema's format. */
 export enum SchemaType {
-  /** UNSPECIFIED - Avro, as if SCHEMA_TYPE_AVRO were given. */
+  /** UNSPECIFIED - The same as SCHEMA_TYPE_AVRO. */
   UNSPECIFIED = 0,
   /** AVRO - Apache Avro, as JSON. */
   AVRO = 1,
-  /** JSON - JSON Schema, of drafts 4 to 2020-12. */
+  /** JSON - JSON Schema, drafts 4 to 2020-12. */
   JSON = 2,
   /** PROTOBUF - Protocol Buffers: a .proto file, or its FileDescriptorProto in base64. */
   PROTOBUF = 3,
 }
 
-/** Another schema that this one uses. */
+/** A reference to another schema. */
 export interface SchemaReference {
-  /** How the schema calls it: an Avro type's full name, a JSON schema's URI, the path of a Protobuf import. */
+  /**
+   * The name used in the referencing schema: an Avro type's full name, a JSON schema's URI, or the path of a Protobuf
+   * import.
+   */
   name: string;
-  /** The subject that it is registered under. */
+  /** The subject of the referenced schema. */
   subject: string;
-  /** Its version there. */
+  /** The version of the referenced schema. */
   version: number;
 }
 
 /** A schema. */
 export interface Schema {
-  /** Its language. */
+  /** The schema's format. */
   type: SchemaType;
-  /** Its text. */
+  /** The schema's text. */
   text: string;
-  /** What it uses of other subjects. */
+  /** References to schemas of other subjects. */
   references: SchemaReference[];
-  /** Properties and tags of Confluent's data contracts, as JSON. Absent in a registration: those of the latest version. */
+  /**
+   * Properties and tags of Confluent data contracts, as JSON. If absent in a registration, those of the latest version
+   * are used.
+   */
   metadata?:
     | string
     | undefined;
-  /** Rules of Confluent's data contracts, as JSON, which clients run. Absent in a registration: those of the latest version. */
+  /**
+   * Rules of Confluent data contracts, as JSON; clients execute them. If absent in a registration, those of the latest
+   * version are used.
+   */
   ruleSet?: string | undefined;
 }
 
-/** A schema under a subject. */
+/** A version of a subject. */
 export interface SchemaVersion {
   /** The subject. */
   subject: string;
-  /** From 1. */
+  /** Version number, starting at 1. */
   version: number;
-  /** The id that records carry. */
+  /** The schema id that records carry. */
   id: number;
-  /** Deleted, but not for good. */
+  /** The version is soft-deleted. */
   deleted: boolean;
 }
 
-/** Asks for an id. */
+/** Registers a schema. */
 export interface RegisterSchemaRequest {
-  /** `TOPIC-value` or `TOPIC-key`; any other name is allowed. */
+  /** Usually `TOPIC-value` or `TOPIC-key`, but any name is allowed. */
   subject: string;
-  /** What to register. */
+  /** The schema to register. */
   schema:
     | Schema
     | undefined;
-  /** The id that it had in another registry. Only while the subject's mode is IMPORT. */
+  /** The schema's id in another registry. Allowed only while the subject's mode is IMPORT. */
   id?:
     | number
     | undefined;
   /**
-   * With `id`: the version that it had there. Otherwise the next version, or the registration fails with INVALID_SCHEMA;
-   * or -1, to register the schema unless it is the latest version.
+   * With `id`: the schema's version in the other registry. Without `id`, it must be the next version (INVALID_SCHEMA
+   * otherwise), or -1 to register the schema unless it is already the latest version.
    */
   version?: number | undefined;
 }
 
-/** What the schema is registered as. */
+/** The registered schema. */
 export interface RegisterSchemaResponse {
-  /** Its id and version. */
+  /** The schema's id and version. */
   version:
     | SchemaVersion
     | undefined;
-  /** As it is stored. */
+  /** The schema as stored. */
   schema: Schema | undefined;
 }
 
-/** Asks whether a subject has a schema. */
+/** Looks up a schema under a subject. */
 export interface LookupSchemaRequest {
   /** The subject. */
   subject: string;
@@ -94,61 +103,61 @@ export interface LookupSchemaRequest {
   schema:
     | Schema
     | undefined;
-  /** Also among versions that are deleted, but not for good. */
+  /** Also search soft-deleted versions. */
   includeDeleted: boolean;
 }
 
 /** The newest version with this schema. */
 export interface LookupSchemaResponse {
-  /** Its id and version. */
+  /** The schema's id and version. */
   version:
     | SchemaVersion
     | undefined;
-  /** As it is stored. */
+  /** The schema as stored. */
   schema: Schema | undefined;
 }
 
-/** Asks for a schema by its id. */
+/** Requests a schema by id. */
 export interface GetSchemaRequest {
-  /** As records carry it. */
+  /** The schema id that records carry. */
   id: number;
-  /** Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text. */
+  /** For a Protobuf schema, return its FileDescriptorProto in base64 instead of its text. */
   serialized: boolean;
-  /** Of an Avro schema: a text that includes the types of its references. Default: false. */
+  /** For an Avro schema, inline the referenced types in the text. Default: false. */
   resolved?: boolean | undefined;
 }
 
-/** A schema. */
+/** A schema and the versions that use it. */
 export interface GetSchemaResponse {
   /** The schema. */
   schema:
     | Schema
     | undefined;
-  /** Where it is registered, as far as the caller may describe the topics. */
+  /** The subject versions that use the schema, limited to topics that the caller may describe. */
   versions: SchemaVersion[];
   /** The highest id that the registry has assigned. */
   maxId?: number | undefined;
 }
 
-/** Asks for a version of a subject. */
+/** Requests a version of a subject. */
 export interface GetSchemaVersionRequest {
   /** The subject. */
   subject: string;
-  /** From 1; absent: the latest. */
+  /** Version number, starting at 1; absent means the latest. */
   version?:
     | number
     | undefined;
-  /** Also a version that is deleted, but not for good. */
+  /** Also return a soft-deleted version. */
   includeDeleted: boolean;
-  /** Of a Protobuf schema: its FileDescriptorProto in base64 instead of its text. */
+  /** For a Protobuf schema, return its FileDescriptorProto in base64 instead of its text. */
   serialized: boolean;
-  /** Of an Avro schema: a text that includes the types of its references. Default: false. */
+  /** For an Avro schema, inline the referenced types in the text. Default: false. */
   resolved?: boolean | undefined;
 }
 
 /** A version of a subject. */
 export interface GetSchemaVersionResponse {
-  /** Its id and version. */
+  /** The schema's id and version. */
   version:
     | SchemaVersion
     | undefined;
@@ -156,41 +165,44 @@ export interface GetSchemaVersionResponse {
   schema:
     | Schema
     | undefined;
-  /** The versions that refer to this one, as far as the caller may describe their topics. */
+  /** The versions that reference this one, limited to topics that the caller may describe. */
   referencedBy: SchemaVersion[];
 }
 
-/** Asks for subjects. */
+/** Requests a list of subjects. */
 export interface ListSubjectsRequest {
-  /** How the subjects begin; empty: all. */
+  /** Filter by subject prefix; empty means all. */
   prefix: string;
-  /** Also what is deleted, but not for good. */
+  /** Include soft-deleted versions. */
   includeDeleted: boolean;
 }
 
-/** Subjects. */
+/** The matching subjects and their versions. */
 export interface ListSubjectsResponse {
-  /** In the order of subjects, then of versions. */
+  /** Sorted by subject, then by version. */
   versions: SchemaVersion[];
 }
 
-/** Asks whether a schema is compatible. */
+/** Requests a compatibility check. */
 export interface CheckCompatibilityRequest {
-  /** The subject, by whose compatibility level is judged. */
+  /** The subject, whose compatibility level applies. */
   subject: string;
   /** The schema. */
   schema:
     | Schema
     | undefined;
-  /** Compare with this version alone, from 1; -1: with the latest. Absent: with those that registering compares with. */
+  /**
+   * Compare only with this version, starting at 1, or with the latest if -1. If absent, compare with the same versions
+   * as a registration would.
+   */
   version?: number | undefined;
 }
 
-/** Whether it is. */
+/** The result of a compatibility check. */
 export interface CheckCompatibilityResponse {
   /** Whether the schema could be registered. */
   compatible: boolean;
-  /** What stands in the way, each with the field and the reason. */
+  /** The incompatibilities, each with the field and the reason. */
   problems: string[];
 }
 
@@ -198,57 +210,60 @@ export interface CheckCompatibilityResponse {
 export interface DeleteSchemasRequest {
   /** The subject. */
   subject: string;
-  /** From 1, or -1 for the latest; absent: all. */
+  /** Version number, starting at 1, or -1 for the latest; absent means all versions. */
   version?:
     | number
     | undefined;
-  /** For good, what is deleted already: records that carry the id cannot be read any more. */
+  /** Permanently delete versions that are already soft-deleted. Records with their ids can no longer be read. */
   permanent: boolean;
 }
 
-/** What was deleted. */
+/** The result of the deletion. */
 export interface DeleteSchemasResponse {
-  /** The versions. */
+  /** The deleted versions. */
   versions: number[];
 }
 
-/** Asks for settings. */
+/** Requests the settings of a subject. */
 export interface GetSchemaConfigRequest {
-  /** Empty: of all subjects without their own. */
+  /** The subject; empty means the global defaults. */
   subject: string;
 }
 
-/** Settings in force. */
+/** The effective settings. */
 export interface GetSchemaConfigResponse {
-  /** BACKWARD, FORWARD, FULL, each also with _TRANSITIVE, or NONE. */
+  /** The compatibility level: BACKWARD, FORWARD or FULL, each optionally with _TRANSITIVE, or NONE. */
   compatibility: string;
   /** READWRITE, READONLY, READONLY_OVERRIDE, FORWARD or IMPORT. */
   mode: string;
-  /** Whether the subject has a compatibility level of its own; of all subjects: whether it was ever set. */
+  /** Whether the subject has its own compatibility level or, for the global defaults, whether one was ever set. */
   hasCompatibility: boolean;
-  /** The same of the mode. */
+  /** Like `has_compatibility`, for the mode. */
   hasMode: boolean;
-  /** The other settings in force, as a JSON object with Confluent's names (docs/schemas.md). Absent: none. */
+  /** The other effective settings, as a JSON object with Confluent's names (docs/schemas.md). Absent if there are none. */
   options?:
     | string
     | undefined;
-  /** Those of them that are set on the subject itself, in the same form. */
+  /** The subset of `options` that is set on the subject itself, in the same form. */
   ownOptions?: string | undefined;
 }
 
-/** Changes settings; absent ones stay. */
+/** Changes settings. Absent fields are unchanged. */
 export interface AlterSchemaConfigRequest {
-  /** Empty: of all subjects without their own. */
+  /** The subject; empty means the global defaults. */
   subject: string;
-  /** The new level. Empty: as all subjects have it, or BACKWARD for all. */
+  /**
+   * The new compatibility level. An empty string reverts a subject to the global default, or the global default to
+   * BACKWARD.
+   */
   compatibility?:
     | string
     | undefined;
-  /** The new mode. Empty: as all subjects have it, or READWRITE for all. */
+  /** The new mode. An empty string reverts a subject to the global default, or the global default to READWRITE. */
   mode?:
     | string
     | undefined;
-  /** Lets a subject that has schemas change to IMPORT. */
+  /** Allow switching to IMPORT even if the subject has schemas. */
   force: boolean;
   /**
    * Other settings to change, as a JSON object with Confluent's names; null removes one. An unsupported one is
@@ -257,7 +272,7 @@ export interface AlterSchemaConfigRequest {
   options?: string | undefined;
 }
 
-/** The settings are changed. */
+/** The settings have been changed. */
 export interface AlterSchemaConfigResponse {
 }
 
@@ -1686,19 +1701,23 @@ export const AlterSchemaConfigResponse = {
 };
 
 /**
- * The schemas of records: an Avro, JSON or Protobuf schema gets an id, which records carry, and a version under a
- * subject, such as `orders-value` for the values of topic `orders`. Served by gateways and brokers, which share the topic
- * `_schemas`; gateways also serve it by the REST interface of Confluent's Schema Registry (docs/schemas.md).
+ * The schema registry. An Avro, JSON or Protobuf schema gets an id, which records carry, and a version under a subject,
+ * such as `orders-value` for the values of topic `orders`. Served by gateways and brokers, which share the topic
+ * `_schemas`. Gateways also serve the REST API of Confluent Schema Registry (docs/schemas.md).
  *
- * A subject is ruled as the topic that it is named after, without `-key` or `-value`. Errors: RESOURCE_NOT_FOUND,
- * INVALID_SCHEMA, INCOMPATIBLE_SCHEMA, INVALID_REQUEST, POLICY_VIOLATION; `registry_code` of each says more.
+ * Access to a subject is authorized against the topic of the same name, without `-key` or `-value`. Errors:
+ * RESOURCE_NOT_FOUND, INVALID_SCHEMA, INCOMPATIBLE_SCHEMA, INVALID_REQUEST and POLICY_VIOLATION, with more detail in
+ * `registry_code`.
  */
 export type SchemaServiceDefinition = typeof SchemaServiceDefinition;
 export const SchemaServiceDefinition = {
   name: "SchemaService",
   fullName: "barnabas.v1.SchemaService",
   methods: {
-    /** Gives the schema a version under a subject, unless it has one. Needs Write on the topic. */
+    /**
+     * Registers a schema as a new version of a subject, unless it is already registered there. Requires Write on the
+     * topic.
+     */
     registerSchema: {
       name: "RegisterSchema",
       requestType: RegisterSchemaRequest,
@@ -1707,7 +1726,7 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Finds the id and version that a schema has under a subject. Needs Describe on the topic. */
+    /** Looks up the id and version of a schema under a subject. Requires Describe on the topic. */
     lookupSchema: {
       name: "LookupSchema",
       requestType: LookupSchemaRequest,
@@ -1716,7 +1735,7 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Gets a schema by the id that records carry. Needs Describe on the topic of one of its subjects. */
+    /** Returns a schema by the id that records carry. Requires Describe on the topic of one of its subjects. */
     getSchema: {
       name: "GetSchema",
       requestType: GetSchemaRequest,
@@ -1725,7 +1744,7 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Gets a version of a subject. Needs Describe on the topic. */
+    /** Returns a version of a subject. Requires Describe on the topic. */
     getSchemaVersion: {
       name: "GetSchemaVersion",
       requestType: GetSchemaVersionRequest,
@@ -1734,7 +1753,7 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lists subjects with their versions; those whose topics the caller may not describe are left out. */
+    /** Lists subjects and their versions, omitting those whose topics the caller may not describe. */
     listSubjects: {
       name: "ListSubjects",
       requestType: ListSubjectsRequest,
@@ -1743,7 +1762,7 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Says whether a schema could follow those of a subject. Registers nothing. Needs Describe on the topic. */
+    /** Checks whether a schema is compatible with a subject, without registering it. Requires Describe on the topic. */
     checkCompatibility: {
       name: "CheckCompatibility",
       requestType: CheckCompatibilityRequest,
@@ -1752,7 +1771,10 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Deletes a version or a whole subject. Records can still be read until it is deleted for good. Needs Delete on the topic. */
+    /**
+     * Deletes a version or a whole subject. Records remain readable until the schema is permanently deleted. Requires
+     * Delete on the topic.
+     */
     deleteSchemas: {
       name: "DeleteSchemas",
       requestType: DeleteSchemasRequest,
@@ -1761,7 +1783,7 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Tells the settings of a subject, or those of all without their own. Needs Describe on the topic. */
+    /** Returns the settings of a subject, or the global defaults. Requires Describe on the topic. */
     getSchemaConfig: {
       name: "GetSchemaConfig",
       requestType: GetSchemaConfigRequest,
@@ -1770,7 +1792,10 @@ export const SchemaServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Changes them. Needs AlterConfigs on the topic, or on the cluster for those of all. */
+    /**
+     * Changes the settings of a subject, or the global defaults. Requires AlterConfigs on the topic, or on the cluster
+     * for the defaults.
+     */
     alterSchemaConfig: {
       name: "AlterSchemaConfig",
       requestType: AlterSchemaConfigRequest,

@@ -11,46 +11,46 @@ import { TopicPartitions } from "./admin_service.js";
 import { Error } from "./error.js";
 import { ConsumedRecord, IsolationLevel } from "./record.js";
 
-/** In which order records are delivered. */
+/** The order in which records are delivered. */
 export enum ShareOrder {
-  /** UNSPECIFIED - SHARE_ORDER_KEY. */
+  /** UNSPECIFIED - The same as SHARE_ORDER_KEY. */
   UNSPECIFIED = 0,
   /**
-   * KEY - Records with the same key in the order of the log, one after the other: a record waits until the one before it is
-   * accepted, rejected or given up. Records without a key wait for none.
+   * KEY - Records with the same key are delivered one at a time, in log order. Each waits until the previous one is accepted,
+   * rejected or reaches the delivery limit. Records without a key do not wait.
    */
   KEY = 1,
-  /** NONE - No record waits for another. */
+  /** NONE - No ordering: records never wait for each other. */
   NONE = 2,
 }
 
-/** Where a group begins in partitions that it has not consumed yet. */
+/** Where a group starts in partitions that it has not consumed before. */
 export enum ShareOffsetReset {
-  /** UNSPECIFIED - SHARE_OFFSET_RESET_EARLIEST. */
+  /** UNSPECIFIED - The same as SHARE_OFFSET_RESET_EARLIEST. */
   UNSPECIFIED = 0,
-  /** EARLIEST - With the oldest record. */
+  /** EARLIEST - At the oldest retained record. */
   EARLIEST = 1,
-  /** LATEST - With records that are written from now on. */
+  /** LATEST - At records written from now on. */
   LATEST = 2,
-  /** BY_DURATION - With the oldest record that is no older than auto_offset_reset_duration_ms. */
+  /** BY_DURATION - At the oldest record that is no older than auto_offset_reset_duration_ms. */
   BY_DURATION = 3,
 }
 
-/** What becomes of a record. */
+/** The outcome of processing a record. */
 export enum AcknowledgeType {
-  /** UNSPECIFIED - Refused with INVALID_REQUEST. */
+  /** UNSPECIFIED - Rejected with INVALID_REQUEST. */
   UNSPECIFIED = 0,
-  /** ACCEPT - It is done with. */
+  /** ACCEPT - The record was processed successfully. */
   ACCEPT = 1,
-  /** RELEASE - It could not be processed: it is delivered again after a pause, or given up at the delivery limit. */
+  /** RELEASE - Processing failed. The record is redelivered after a backoff, unless it has reached the delivery limit. */
   RELEASE = 2,
-  /** REJECT - It can never be processed: it is not delivered again, and goes to the dead letter topic. */
+  /** REJECT - The record can never be processed. It is not redelivered, and goes to the dead letter topic. */
   REJECT = 3,
-  /** RENEW - The consumer still works on it: its lock begins again. */
+  /** RENEW - The consumer is still processing the record. Its lock is renewed. */
   RENEW = 4,
 }
 
-/** What a consumer says. */
+/** A client message on a ShareConsume stream. */
 export interface ShareConsumeRequest {
   request?:
     | { $case: "start"; start: ShareStart }
@@ -61,33 +61,33 @@ export interface ShareConsumeRequest {
   /**
    * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
    * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-   * at least.
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+   * 30,000 ms.
    */
   heartbeat?: boolean | undefined;
 }
 
-/** Begins to consume. */
+/** Starts consuming. */
 export interface ShareStart {
-  /** The share group; it is made where there is none. */
+  /** The share group, which is created if it does not exist. */
   groupId: string;
   /**
-   * Topics to consume, the most important first: a later one is served while the earlier ones have nothing
-   * ready. They must exist.
+   * Topics to consume, in descending priority: a topic is served only while the earlier ones have no records ready. The
+   * topics must exist.
    */
   topics: string[];
-  /** Records that this consumer may have unacknowledged at once. Default (0): 100. At most 10,000. */
+  /** Maximum unacknowledged records for this consumer, up to 10,000; 0 means 100. */
   maxRecords: number;
   /**
-   * Replaces the settings of the group, for all of its consumers. Absent: they stay. What the operator has set
-   * (AlterShareGroupConfig) counts before them.
+   * Replaces the group's settings for all of its consumers; if absent, they are unchanged. The operator's configuration
+   * (AlterShareGroupConfig) takes precedence.
    */
   settings:
     | ShareGroupSettings
     | undefined;
   /**
-   * Push no more records than ShareDemand asks for: for consumers that ask for some now and then, and would else hold
-   * records without working on them.
+   * Push only as many records as ShareDemand requests. For consumers that poll occasionally and would otherwise hold
+   * locks on records that they are not processing.
    */
   onDemand?:
     | boolean
@@ -100,13 +100,13 @@ export interface ShareStart {
   replacesMemberId?: string | undefined;
 }
 
-/** Asks for records, with `on_demand`. */
+/** Requests records in `on_demand` mode. */
 export interface ShareDemand {
-  /** Records that may be pushed from now on, whatever is left of the demand before. */
+  /** The number of records that may be pushed from now on. Replaces any remaining demand. */
   records: number;
   /**
-   * Only records of these partitions are pushed from now on. Empty: as before, which at first is all of the topics
-   * of `start`.
+   * Restricts deliveries to these partitions from now on. Empty keeps the previous selection, which is initially all
+   * topics in `start`.
    */
   partitions: TopicPartitions[];
 }
@@ -118,75 +118,76 @@ export interface ShareDemand {
 export interface ShareDrain {
 }
 
-/** Settings of a share group. A field that is absent or 0 has the default. */
+/** Settings of a share group. A field that is absent or 0 takes its default. */
 export interface ShareGroupSettings {
-  /** How often a record is delivered before it is given up. Default: the broker's group.share.delivery.count.limit. */
+  /** Maximum delivery attempts per record. Default: the broker's group.share.delivery.count.limit. */
   deliveryCountLimit: number;
   /**
-   * How long a consumer may take for a record, in milliseconds, before others get it. Default: the broker's
+   * How long a consumer may hold a record before it is redelivered to others, in milliseconds. Default: the broker's
    * group.share.record.lock.duration.ms.
    */
   recordLockDurationMs: number;
   /**
-   * Pause before a released record is delivered again, in milliseconds; it doubles with each delivery. Default:
-   * 1000. Absent is not 0: with 0 it is delivered again at once.
+   * Backoff before a released record is redelivered, in milliseconds. It doubles with each delivery. Default: 1000.
+   * Unlike an absent field, an explicit 0 redelivers immediately.
    */
   retryBackoffMs?:
     | number
     | undefined;
-  /** The longest such pause, in milliseconds. Default: 60,000. */
+  /** The maximum backoff, in milliseconds. Default: 60,000. */
   retryBackoffMaxMs: number;
   /**
-   * Topic for records that are rejected, given up or expired (Kafka's errors.deadletterqueue.topic.name), with
-   * the reason in their headers. Default: none, they are dropped.
+   * The dead letter queue: a topic for records that are rejected, reach the delivery limit or expire (Kafka's
+   * errors.deadletterqueue.topic.name). The reason is added to their headers. By default there is none, and such
+   * records are dropped.
    */
   deadLetterTopic: string;
   /** See ShareOrder. */
   order: ShareOrder;
   /** See ShareOffsetReset (Kafka's share.auto.offset.reset). */
   autoOffsetReset: ShareOffsetReset;
-  /** With SHARE_OFFSET_RESET_BY_DURATION: how old the first record may be when the group begins, in milliseconds. */
+  /** With SHARE_OFFSET_RESET_BY_DURATION: the maximum age of the first record when the group starts, in milliseconds. */
   autoOffsetResetDurationMs?:
     | number
     | undefined;
   /**
-   * Whether records of transactions that are open or were aborted are delivered too (Kafka's share.isolation.level).
-   * Default: ISOLATION_LEVEL_READ_COMMITTED, they are not.
+   * Whether records of open and aborted transactions are delivered (Kafka's share.isolation.level). With the default,
+   * ISOLATION_LEVEL_READ_COMMITTED, they are not.
    */
   isolationLevel?:
     | IsolationLevel
     | undefined;
   /**
-   * Records of one partition that the group's consumers may have unacknowledged. Default: the broker's
+   * Maximum unacknowledged records per partition, across all of the group's consumers. Default: the broker's
    * group.share.partition.max.record.locks.
    */
   partitionMaxRecordLocks?: number | undefined;
 }
 
-/** Deals with records of one partition, in the same way. */
+/** Acknowledges records of one partition, all with the same outcome. */
 export interface ShareAcknowledge {
-  /** Comes back in the answer. Default: 0, and there is an answer all the same. */
+  /** Echoed in the response. A response is sent even for the default, 0. */
   correlationId: number;
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
   /** The records' offsets. */
   offsets: number[];
-  /** What becomes of them. */
+  /** The outcome for these records. */
   type: AcknowledgeType;
-  /** With REJECT and RELEASE: why, for the headers of the dead letter. At most 1000 characters are kept. */
+  /** With REJECT and RELEASE: the reason to put in the dead letter's headers. Truncated to 1000 characters. */
   reason: string;
 }
 
-/** What a consumer is told. */
+/** A server message on a ShareConsume stream. */
 export interface ShareConsumeResponse {
   response?:
     | { $case: "started"; started: ShareStarted }
     | { $case: "records"; records: SharedRecords }
     | { $case: "acknowledged"; acknowledged: ShareAcknowledged }
     | undefined;
-  /** The caller is over its quota: the next records follow after this many milliseconds. Absent: it is not. */
+  /** Set if the caller has exceeded its quota: the next records follow after this many milliseconds. */
   throttleTimeMs?:
     | number
     | undefined;
@@ -197,236 +198,242 @@ export interface ShareConsumeResponse {
   heartbeat?: boolean | undefined;
 }
 
-/** The consumer belongs to the group. */
+/** The consumer has joined the group. */
 export interface ShareStarted {
-  /** Its name there, for DescribeShareGroups. */
+  /** The consumer's member id, as shown by DescribeShareGroups. */
   memberId: string;
-  /** How long it may take for a record, in milliseconds, without a renewal. */
+  /** How long the consumer may hold a record without renewing its lock, in milliseconds. */
   recordLockDurationMs: number;
 }
 
-/** Records that belong to the consumer until their lock ends. */
+/** Records that the consumer holds until their locks expire. */
 export interface SharedRecords {
-  /** In the order in which they are to be processed. */
+  /** In the order in which they should be processed. */
   records: SharedRecord[];
 }
 
-/** A record of a queue. */
+/** A record delivered from a queue. */
 export interface SharedRecord {
-  /** As it stands in the log. */
+  /** The record as stored in the log. */
   record:
     | ConsumedRecord
     | undefined;
-  /** 1 for the first delivery. */
+  /** The delivery attempt, starting at 1. */
   deliveryCount: number;
 }
 
-/** What has become of an acknowledgement. When it comes without an error it holds, whatever fails later. */
+/** The result of an acknowledgement. If it has no error, the acknowledgement is durable and survives later failures. */
 export interface ShareAcknowledged {
-  /** Of the acknowledgement. */
+  /** The correlation id of the acknowledgement. */
   correlationId: number;
   /**
-   * Offsets that were refused, because the record is not this consumer's any more: its lock has ended, and
-   * another may process it. Empty: none.
+   * Offsets for which the acknowledgement was rejected because the consumer no longer holds the record. Its lock has
+   * expired, and another consumer may be processing it.
    */
   refusedOffsets: number[];
-  /** Why: INVALID_RECORD_STATE. */
+  /** INVALID_RECORD_STATE if any offsets were rejected. */
   error: Error | undefined;
 }
 
-/** Asks for all. */
+/** Requests a list of all share groups. */
 export interface ListShareGroupsRequest {
 }
 
-/** All that answered. */
+/** The share groups of all coordinators that responded. */
 export interface ListShareGroupsResponse {
-  /** By name. */
+  /** Sorted by name. */
   groups: ListedShareGroup[];
-  /** Coordinators that did not answer: their groups are missing. */
+  /** Errors from coordinators that did not respond. Their groups are missing from the list. */
   errors: Error[];
 }
 
 /** A share group in a list. */
 export interface ListedShareGroup {
-  /** Its name. */
+  /** The group's id. */
   groupId: string;
-  /** Consumers now. */
+  /** The current number of consumers. */
   consumers: number;
 }
 
-/** Names groups. */
+/** Requests the details of share groups. */
 export interface DescribeShareGroupsRequest {
-  /** At most 1000. */
+  /** At most 1000 group ids. */
   groupIds: string[];
 }
 
-/** One answer for each. */
+/** The details of each group. */
 export interface DescribeShareGroupsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   groups: DescribedShareGroup[];
 }
 
 /** A share group. */
 export interface DescribedShareGroup {
-  /** Its name. */
+  /** The group's id. */
   groupId: string;
-  /** Node id of its coordinator; -1 if unknown. */
+  /** Node id of the coordinator; -1 if unknown. */
   coordinatorId: number;
-  /** What is in force, defaults filled in. */
+  /** The effective settings, including defaults. */
   settings:
     | ShareGroupSettings
     | undefined;
-  /** Consumers now. */
+  /** The current consumers. */
   members: ShareGroupMember[];
-  /** Partitions that it consumes or has consumed. */
+  /** The partitions that the group consumes or has consumed. */
   partitions: ShareGroupPartition[];
-  /** GROUP_ID_NOT_FOUND, COORDINATOR_NOT_AVAILABLE and the like. */
+  /** Absent on success. Errors include GROUP_ID_NOT_FOUND and COORDINATOR_NOT_AVAILABLE. */
   error:
     | Error
     | undefined;
-  /** What the operator has set, and nothing else. */
+  /** Only the settings made by the operator. */
   config: ShareGroupSettings | undefined;
 }
 
-/** A consumer. */
+/** A consumer in a share group. */
 export interface ShareGroupMember {
-  /** The name that it was given. */
+  /** The member id assigned to the consumer. */
   memberId: string;
-  /** The client's id, if it gave one. */
+  /** The client id, if the consumer sent one. */
   clientId: string;
-  /** The topics it consumes. */
+  /** The topics that it consumes. */
   topics: string[];
-  /** Records that it has not acknowledged. */
+  /** Number of records that it has not yet acknowledged. */
   inFlight: number;
 }
 
-/** A partition as the group sees it. */
+/** A share group's progress in one partition. */
 export interface ShareGroupPartition {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** All records before it are done with. */
+  /** All records before this offset are finished. */
   startOffset: number;
-  /** The partition's high watermark; -1 if it could not be found out. */
+  /** The partition's high watermark; -1 if unknown. */
   endOffset: number;
-  /** Records that are not done with; -1 if unknown. */
+  /** Number of unfinished records; -1 if unknown. */
   depth: number;
-  /** Of these: with consumers. */
+  /** Number of unfinished records that consumers currently hold. */
   inFlight: number;
-  /** Of these: waiting for their time, or for a retry. */
+  /** Number of unfinished records that are delayed or waiting for a retry. */
   waiting: number;
-  /** When the oldest record was written that consumers have or could have, in milliseconds since 1970; -1: none. */
+  /**
+   * Timestamp of the oldest record that is in flight or available for delivery, in milliseconds since the Unix epoch;
+   * -1 if there is none.
+   */
   oldestTimestampMs: number;
 }
 
-/** Moves a group. */
+/** Resets the start offsets of a share group. */
 export interface AlterShareGroupOffsetsRequest {
-  /** The group; it must have no consumers. */
+  /** The group's id. The group must have no consumers. */
   groupId: string;
   /** New start offsets. */
   offsets: ShareGroupOffset[];
 }
 
-/** A start offset. */
+/** The start offset of one partition. */
 export interface ShareGroupOffset {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** The first record that is delivered; -1: the group forgets the partition, as if it had never consumed it. */
+  /** The first offset to deliver. -1 deletes the group's state for the partition, as if it had never been consumed. */
   startOffset: number;
 }
 
-/** Whether all were set. */
+/** The result of the reset, which is all or nothing. */
 export interface AlterShareGroupOffsetsResponse {
-  /** Nothing was set: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST. */
+  /** Absent on success. Otherwise nothing was changed: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION or INVALID_REQUEST. */
   error: Error | undefined;
 }
 
 /** Sets the configuration of a group. */
 export interface AlterShareGroupConfigRequest {
-  /** The group. */
+  /** The group's id. */
   groupId: string;
-  /** Replaces all that was set in this way. For fields that are absent or 0 the settings of the consumers count. */
+  /** Replaces the operator's entire configuration. For fields that are absent or 0, the consumers' settings apply. */
   config: ShareGroupSettings | undefined;
 }
 
-/** Whether it was set. */
+/** The result of the change. */
 export interface AlterShareGroupConfigResponse {
-  /** Nothing was set: INVALID_CONFIG, INVALID_GROUP_ID. */
+  /** Absent on success. Otherwise nothing was changed: INVALID_CONFIG or INVALID_GROUP_ID. */
   error: Error | undefined;
 }
 
-/** Names groups. */
+/** Deletes share groups. */
 export interface DeleteShareGroupsRequest {
-  /** At most 1000. */
+  /** At most 1000 group ids. */
   groupIds: string[];
 }
 
-/** One answer for each. */
+/** The result for each group. */
 export interface DeleteShareGroupsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   groups: DeletedShareGroup[];
 }
 
-/** What has become of a deletion. */
+/** The result for one group. */
 export interface DeletedShareGroup {
-  /** Its name. */
+  /** The group's id. */
   groupId: string;
-  /** It is still there: NON_EMPTY_GROUP; or never was: GROUP_ID_NOT_FOUND. */
+  /** Absent on success. NON_EMPTY_GROUP if the group has consumers, or GROUP_ID_NOT_FOUND if it does not exist. */
   error: Error | undefined;
 }
 
-/** Names a group. */
+/** Requests the state of a share group. */
 export interface ReadShareGroupStateRequest {
-  /** The group. */
+  /** The group's id. */
   groupId: string;
 }
 
-/** What it remembers. */
+/** The group's state. */
 export interface ReadShareGroupStateResponse {
-  /** Absent with an error. */
+  /** Absent on failure. */
   state:
     | ShareGroupState
     | undefined;
-  /** GROUP_ID_NOT_FOUND, COORDINATOR_NOT_AVAILABLE and the like. */
+  /** Absent on success. Errors include GROUP_ID_NOT_FOUND and COORDINATOR_NOT_AVAILABLE. */
   error: Error | undefined;
 }
 
-/** What a share group remembers. */
+/** The stored state of a share group. */
 export interface ShareGroupState {
-  /** Its name. */
+  /** The group's id. */
   groupId: string;
-  /** As its consumers gave them; defaults are not filled in. */
+  /** The settings sent by consumers, without defaults filled in. */
   settings:
     | ShareGroupSettings
     | undefined;
-  /** As the operator gave them: they count first. Absent: nothing. */
+  /** The operator's settings, which take precedence. Absent if there are none. */
   config:
     | ShareGroupSettings
     | undefined;
-  /** Those in which it has begun, by topic and number. */
+  /** The partitions that the group has started consuming, sorted by topic and partition. */
   partitions: ShareGroupPartitionState[];
   /**
-   * The group is a copy of one in the cluster that its topics mirror, and has had no consumers here since: its dead
-   * letters are written once the topics are promoted. Writing it is refused with POLICY_VIOLATION where a topic is no
-   * mirror. Default: false.
+   * The group is a copy of a group in the cluster that its topics mirror, and has had no consumers in this cluster
+   * since. Its dead letters are written once the topics are promoted. Writing such a state is rejected with
+   * POLICY_VIOLATION if a topic is not a mirror. Default: false.
    */
   mirrored?: boolean | undefined;
 }
 
-/** How far it is in one partition. */
+/** The stored state of a share group in one partition. */
 export interface ShareGroupPartitionState {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** All records before it are done with; -1: forget the partition. */
+  /** All records before this offset are finished. -1 deletes the state for the partition. */
   startOffset: number;
-  /** Behind it, ascending: pages in which nothing is done with and nothing was delivered are left out. */
+  /** The pages from the start offset on, in ascending order. Pages without finished or delivered records are omitted. */
   pages: ShareGroupPage[];
-  /** A UUID in base64url: tells a topic from one that was deleted. Ignored when it is written. */
+  /**
+   * The topic's id, a UUID in base64url, which distinguishes it from a deleted topic of the same name. Ignored on
+   * write.
+   */
   topicId: string;
 }
 
@@ -434,33 +441,36 @@ export interface ShareGroupPartitionState {
 export interface ShareGroupPage {
   /** The offset of its first record, divided by 256. */
   page: number;
-  /** A bit for each record that is done with, lowest first; trailing zeros are left out. */
+  /** A bitmap of finished records, lowest first, with trailing zeros omitted. */
   finished: Buffer;
-  /** Records that were delivered and are not done with. */
+  /** Records that have been delivered but are not finished. */
   tries: ShareGroupTry[];
 }
 
-/** A record that was delivered. */
+/** The delivery state of one record. */
 export interface ShareGroupTry {
-  /** Offset in the page. */
+  /** The record's index in the page. */
   index: number;
-  /** Deliveries that have ended. */
+  /** Number of delivery attempts that have ended. */
   deliveries: number;
-  /** When it may be delivered again, in milliseconds since 1970; 0: at once. */
+  /** When the record may be redelivered, in milliseconds since the Unix epoch; 0 means immediately. */
   dueMs: number;
-  /** Set once it is given up: it is to be written to the dead letter topic, with this reason. */
+  /** Set once delivery is abandoned: the reason with which the record is to be written to the dead letter topic. */
   deadReason: string;
 }
 
-/** Gives a group a state. */
+/** Imports the state of a share group. */
 export interface WriteShareGroupStateRequest {
-  /** Of ReadShareGroupState, with the names that topics have here. */
+  /** The state from ReadShareGroupState, with topics renamed to their names in this cluster. */
   state: ShareGroupState | undefined;
 }
 
-/** Whether it was written. */
+/** The result of the import. */
 export interface WriteShareGroupStateResponse {
-  /** Nothing was written: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST, POLICY_VIOLATION. */
+  /**
+   * Absent on success. Otherwise nothing was written: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST or
+   * POLICY_VIOLATION.
+   */
   error: Error | undefined;
 }
 
@@ -2891,8 +2901,8 @@ export const WriteShareGroupStateResponse = {
 };
 
 /**
- * Queues: any number of consumers share the records of topics, and each record is accepted, released or
- * rejected on its own. docs/protocols/share-groups.md has the rules. Every node answers every call.
+ * Queues (share groups): any number of consumers share the records of topics, and each record is accepted, released or
+ * rejected individually. Every node serves every call. See docs/protocols/share-groups.md for the rules.
  */
 export type ShareServiceDefinition = typeof ShareServiceDefinition;
 export const ShareServiceDefinition = {
@@ -2900,11 +2910,10 @@ export const ShareServiceDefinition = {
   fullName: "barnabas.v1.ShareService",
   methods: {
     /**
-     * One consumer. It starts, is pushed records, and acknowledges each. When the stream ends, for whatever
-     * reason, the records that it has not acknowledged are given to others at once. Unless the client has closed its
-     * side, that counts as a failed delivery of the records that it had started. Prefetched records keep their attempts.
-     * A stream that ends with a retriable
-     * error (the coordinator has moved, a node stops) is to be opened again.
+     * Runs one queue consumer, which sends `start`, receives records and acknowledges each. When the stream ends for any
+     * reason, its unacknowledged records are immediately redelivered to other consumers. Unless the client closed its
+     * side, this counts as a failed delivery for the records that it had started; prefetched records do not use up an
+     * attempt. Reopen a stream that ends with a retriable error, such as when the coordinator moves or a node stops.
      */
     shareConsume: {
       name: "ShareConsume",
@@ -2914,7 +2923,7 @@ export const ShareServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** Share groups, by name. Those that the caller may not see are left out. */
+    /** Lists share groups by name, omitting those that the caller is not authorized to see. */
     listShareGroups: {
       name: "ListShareGroups",
       requestType: ListShareGroupsRequest,
@@ -2923,7 +2932,7 @@ export const ShareServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** State, consumers, partitions and depth of share groups. */
+    /** Describes the state, consumers, partitions and queue depth of share groups. */
     describeShareGroups: {
       name: "DescribeShareGroups",
       requestType: DescribeShareGroupsRequest,
@@ -2932,7 +2941,10 @@ export const ShareServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Sets where a group without consumers begins: what is before is done with, all else is delivered again. */
+    /**
+     * Resets the start offsets of a group that has no consumers. Earlier records count as finished, and all later ones
+     * are delivered again.
+     */
     alterShareGroupOffsets: {
       name: "AlterShareGroupOffsets",
       requestType: AlterShareGroupOffsetsRequest,
@@ -2942,8 +2954,8 @@ export const ShareServiceDefinition = {
       options: {},
     },
     /**
-     * Sets what the operator wants of a group, for all of its consumers, from now on. The group is made where there is
-     * none.
+     * Sets the operator's configuration for a group, which applies to all of its consumers from now on. Creates the group
+     * if it does not exist.
      */
     alterShareGroupConfig: {
       name: "AlterShareGroupConfig",
@@ -2953,7 +2965,7 @@ export const ShareServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Forgets share groups without consumers. */
+    /** Deletes share groups that have no consumers. */
     deleteShareGroups: {
       name: "DeleteShareGroups",
       requestType: DeleteShareGroupsRequest,
@@ -2963,7 +2975,7 @@ export const ShareServiceDefinition = {
       options: {},
     },
     /**
-     * All that a share group remembers of its records: for a copy of it in another cluster that has the same records at the
+     * Exports the full delivery state of a share group, to copy it to another cluster that has the same records at the
      * same offsets.
      */
     readShareGroupState: {
@@ -2974,7 +2986,10 @@ export const ShareServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Makes a group without consumers go on where another was. Partitions that are not named stay as they are. */
+    /**
+     * Imports delivery state into a group that has no consumers, so that it continues where another group left off.
+     * Partitions that are not listed are unchanged.
+     */
     writeShareGroupState: {
       name: "WriteShareGroupState",
       requestType: WriteShareGroupStateRequest,

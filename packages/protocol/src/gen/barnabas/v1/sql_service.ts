@@ -9,19 +9,19 @@ import _m0 from "protobufjs/minimal.js";
 
 /** Statements to run. */
 export interface ExecuteRequest {
-  /** One statement, or several with a semicolon behind each. */
+  /** One statement, or several that each end with a semicolon. */
   sql: string;
-  /** EMIT CHANGES begins with what is there already. Default: with new records. */
+  /** Start EMIT CHANGES queries with the existing records. By default they see only new records. */
   fromBeginning: boolean;
 }
 
-/** A part of the answer. */
+/** A part of a statement's result. */
 export interface ExecuteResponse {
-  /** Set in the first message of an answer that has rows. */
+  /** Set in the first message of a result that has rows. */
   columns: SqlColumn[];
-  /** Some rows. */
+  /** The next rows. */
   rows: SqlRow[];
-  /** What a statement has done, or what there is to know of its result. Empty: nothing. */
+  /** The statement's status, or a notice about its result; may be empty. */
   message: string;
   /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
@@ -32,20 +32,20 @@ export interface ExecuteResponse {
 
 /** A column of a result. */
 export interface SqlColumn {
-  /** Its name. */
+  /** Column name. */
   name: string;
-  /** Its type, such as BIGINT or ARRAY<VARCHAR>. */
+  /** Column type, such as BIGINT or ARRAY<VARCHAR>. */
   type: string;
 }
 
 /** A row of a result. */
 export interface SqlRow {
   /**
-   * A JSON object with a member for each column: {"user":"ann","count":3}. Times are texts in ISO 8601, bytes are in
+   * A JSON object with one member per column: {"user":"ann","count":3}. Times are ISO 8601 strings, and bytes are in
    * base64.
    */
   json: string;
-  /** With EMIT CHANGES: the row with this key is no part of the result any more. Only its key is set. */
+  /** With EMIT CHANGES: the row with this key has been removed from the result. Only its key is set. */
   deleted: boolean;
 }
 
@@ -296,8 +296,8 @@ export const SqlRow = {
 };
 
 /**
- * SQL over topics (docs/sql.md): SELECT reads what they have, CREATE … AS SELECT keeps a stream or table up to date. Served
- * by gateways.
+ * SQL over topics (docs/sql.md). SELECT queries their records, and CREATE … AS SELECT continuously maintains a stream
+ * or table. Served by gateways.
  */
 export type SqlServiceDefinition = typeof SqlServiceDefinition;
 export const SqlServiceDefinition = {
@@ -305,9 +305,9 @@ export const SqlServiceDefinition = {
   fullName: "barnabas.v1.SqlService",
   methods: {
     /**
-     * Runs statements one after another, with the caller's rights. Each answers with its columns, its rows, and what there
-     * is to say. The stream ends after the last one; with EMIT CHANGES it goes on until the caller cancels it. What is wrong
-     * with a statement is INVALID_REQUEST, which names line and column; those before it have been run.
+     * Runs statements in order, with the caller's permissions. Each returns its columns, its rows and a status message.
+     * The stream ends after the last statement; with EMIT CHANGES it continues until the caller cancels it. An invalid
+     * statement fails with INVALID_REQUEST, which gives the line and column. The statements before it have already run.
      */
     execute: {
       name: "Execute",

@@ -9,63 +9,63 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
 
-/** Something that keeps a group from its work. */
+/** A condition that keeps a group from processing. */
 export enum StreamsStatusCode {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
-  /** STALE_TOPOLOGY - Others have a newer topology. */
+  /** STALE_TOPOLOGY - Other members have a newer topology. */
   STALE_TOPOLOGY = 1,
-  /** MISSING_SOURCE_TOPICS - Topics that the application reads are not there. */
+  /** MISSING_SOURCE_TOPICS - Source topics of the application do not exist. */
   MISSING_SOURCE_TOPICS = 2,
-  /** INCORRECTLY_PARTITIONED_TOPICS - Topics that are joined differ in their number of partitions. */
+  /** INCORRECTLY_PARTITIONED_TOPICS - Joined topics have different partition counts. */
   INCORRECTLY_PARTITIONED_TOPICS = 3,
-  /** MISSING_INTERNAL_TOPICS - `topics_to_create` are not there. */
+  /** MISSING_INTERNAL_TOPICS - The topics in `topics_to_create` do not exist. */
   MISSING_INTERNAL_TOPICS = 4,
-  /** SHUTDOWN_APPLICATION - A member has asked all to end. */
+  /** SHUTDOWN_APPLICATION - A member has asked the application to shut down. */
   SHUTDOWN_APPLICATION = 5,
-  /** ASSIGNMENT_DELAYED - Others may join in the next moments; then tasks are assigned. */
+  /** ASSIGNMENT_DELAYED - The assignment is briefly delayed so that more members can join. */
   ASSIGNMENT_DELAYED = 6,
 }
 
-/** What the application does, in parts that are worked on apart from each other. */
+/** The application's topology, divided into subtopologies that are processed independently. */
 export interface StreamsTopology {
-  /** Grows when the application is changed while it runs. */
+  /** The topology epoch, which increases when the running application is changed. */
   epoch: number;
-  /** At least one. */
+  /** At least one subtopology. */
   subtopologies: Subtopology[];
 }
 
-/** A part of a topology. It has a task for each partition of the largest topic that it reads. */
+/** A part of a topology. It has one task per partition of its largest input topic. */
 export interface Subtopology {
-  /** Unique in the topology. */
+  /** Unique within the topology. */
   subtopologyId: string;
-  /** Topics that it reads and that others write. */
+  /** External topics that the subtopology reads. */
   sourceTopics: string[];
   /** Repartition topics that it writes. */
   repartitionSinkTopics: string[];
   /** Repartition topics that it reads. */
   repartitionSourceTopics: StreamsInternalTopic[];
-  /** Changelogs of its state. It has state if there are any. */
+  /** The changelog topics of its state stores. A subtopology is stateful if it has any. */
   stateChangelogTopics: StreamsInternalTopic[];
-  /** Topics that it joins. */
+  /** Sets of topics that it joins. */
   copartitionGroups: CopartitionedTopics[];
 }
 
 /** Topics that must have the same number of partitions. */
 export interface CopartitionedTopics {
-  /** Names, of source and repartition topics. */
+  /** Names of source and repartition topics. */
   topics: string[];
 }
 
-/** A topic that belongs to the application. */
+/** An internal topic of the application. */
 export interface StreamsInternalTopic {
   /** Topic name. */
   name: string;
-  /** 0: as many as the topics that its records come from. */
+  /** Partition count; 0 means the same as the upstream topics. */
   partitions: number;
-  /** 0: the cluster's default. */
+  /** Replication factor; 0 means the cluster's default. */
   replicationFactor: number;
-  /** Its configuration, by key. */
+  /** The topic's configuration. */
   configs: { [key: string]: string };
 }
 
@@ -74,97 +74,100 @@ export interface StreamsInternalTopic_ConfigsEntry {
   value: string;
 }
 
-/** Tasks, by what a member does with them. */
+/** A member's tasks, by role. */
 export interface StreamsTasks {
-  /** The member works on them. */
+  /** Tasks that the member processes. */
   active: SubtopologyTasks[];
-  /** The member keeps their state, to take over when another ends. */
+  /** Tasks whose state the member replicates, to take over if their owner fails. */
   standby: SubtopologyTasks[];
-  /** The member fetches their state, to take over when it has it. */
+  /** Tasks whose state the member is restoring, to take over once it has caught up. */
   warmup: SubtopologyTasks[];
 }
 
 /** Tasks of one subtopology. */
 export interface SubtopologyTasks {
-  /** Which. */
+  /** The subtopology's id. */
   subtopologyId: string;
-  /** The tasks' numbers: each reads the partitions of its number. */
+  /** Task numbers. Each task reads the partitions with its number. */
   partitions: number[];
-  /** Of active tasks that a member has: its epoch when it was given each. Empty in requests and targets. */
+  /** For a member's active tasks: the member epoch at which each was assigned. Empty in requests and target assignments. */
   assignmentEpochs: number[];
 }
 
-/** How much of a task's state a member has. */
+/** How far a member has restored a task's state. */
 export interface StreamsTaskOffset {
-  /** Of which subtopology. */
+  /** The subtopology's id. */
   subtopologyId: string;
   /** The task's number. */
   partition: number;
-  /** Summed over its changelogs. */
+  /** The sum of the offsets of the task's changelogs. */
   offset: number;
 }
 
-/** Where a member answers questions about its state. */
+/** The endpoint at which a member serves interactive queries. */
 export interface StreamsEndpoint {
   /** Host name or address. */
   host: string;
-  /** From 1 to 65535. */
+  /** Port, from 1 to 65535. */
   port: number;
 }
 
-/** A member joins, lives, confirms tasks, or leaves. */
+/** A heartbeat, with which a member joins, stays alive, acknowledges tasks or leaves. */
 export interface StreamsGroupHeartbeatRequest {
-  /** Kafka's group.id: the application.id. INCONSISTENT_GROUP_PROTOCOL where the group has members of another kind. */
+  /**
+   * Kafka's group.id, which is the application.id. INCONSISTENT_GROUP_PROTOCOL if the group has members of another
+   * type.
+   */
   groupId: string;
-  /** Chosen by the member, a UUID. */
+  /** A UUID chosen by the member. */
   memberId: string;
-  /** 0: joins. -1: leaves. -2: a static member leaves for a moment. Else as the last answer told it. */
+  /** The epoch from the last response. 0 joins, -1 leaves, and -2 leaves temporarily (static members). */
   memberEpoch: number;
-  /** A static member's name; absent: as it was. */
+  /** The instance id of a static member; absent if unchanged. */
   instanceId?:
     | string
     | undefined;
-  /** The member's rack; absent: as it was. */
+  /** The member's rack; absent if unchanged. */
   rackId?:
     | string
     | undefined;
-  /** How long the member may take to give tasks up, in milliseconds. Needed to join. */
+  /** How long the member may take to revoke tasks, in milliseconds. Required to join. */
   rebalanceTimeoutMs?:
     | number
     | undefined;
-  /** Needed to join. INVALID_REQUEST where members work by another topology of the same epoch. */
+  /** Required to join. INVALID_REQUEST if other members run a different topology with the same epoch. */
   topology:
     | StreamsTopology
     | undefined;
-  /** All tasks that the member has; absent: as it was told. None where it joins. */
+  /** All tasks that the member owns; absent if unchanged. A joining member must own none. */
   owned:
     | StreamsTasks
     | undefined;
-  /** `assignment_version` of the assignment that `owned` comes from; 0: not known. */
+  /** The `assignment_version` that `owned` is based on; 0 if unknown. */
   appliedVersion: number;
-  /** The same for members in one process, which share their state; absent: as it was. */
+  /** Identifies the process, whose members share their state; absent if unchanged. */
   processId?:
     | string
     | undefined;
-  /** Absent: as it was, or none. */
+  /** The endpoint for interactive queries; absent if unchanged or if there is none. */
   userEndpoint:
     | StreamsEndpoint
     | undefined;
-  /** What is known of the place of the process, by name; used where it joins. */
+  /** Tags that describe the location of the process. Used when the member joins. */
   clientTags: { [key: string]: string };
-  /** For tasks whose state the member has. Empty: as it was. */
+  /** Changelog offsets of the tasks whose state the member has; empty if unchanged. */
   taskOffsets: StreamsTaskOffset[];
-  /** The ends of the changelogs, in the same way. */
+  /** Changelog end offsets of those tasks; empty if unchanged. */
   taskEndOffsets: StreamsTaskOffset[];
-  /** All members are to end. */
+  /** Asks all members to shut down. */
   shutdownApplication: boolean;
-  /** A name for logs and DescribeStreamsGroups. */
+  /** The client id shown in logs and DescribeStreamsGroups. */
   clientId: string;
-  /** Where the member is, for people: set by a node that speaks for a client; else the peer's address. */
+  /** The client's host, for display. Set by a node that acts on behalf of a client; defaults to the peer's address. */
   clientHost?:
     | string
     | undefined;
-  /** `endpoints_epoch` of the last answer; absent: none. Endpoints are told where there are others since. */
+  /** The `endpoints_epoch` of the last response, if any. The response includes endpoints if they have changed since. */
   endpointsEpoch?: number | undefined;
 }
 
@@ -173,23 +176,23 @@ export interface StreamsGroupHeartbeatRequest_ClientTagsEntry {
   value: string;
 }
 
-/** What a member is told of its group. */
+/** A group status reported to a member. */
 export interface StreamsStatus {
-  /** What it is. */
+  /** The condition. */
   code: StreamsStatusCode;
-  /** For people. */
+  /** A human-readable description. */
   detail: string;
 }
 
-/** Whom to ask for state. */
+/** The partitions whose state can be queried at an endpoint. */
 export interface StreamsEndpointPartitions {
-  /** Where a member answers. */
+  /** The member's endpoint. */
   endpoint:
     | StreamsEndpoint
     | undefined;
-  /** What its active tasks read. */
+  /** The input partitions of its active tasks. */
   active: StreamsTopicPartitions[];
-  /** What its standby tasks would read. */
+  /** The input partitions of its standby tasks. */
   standby: StreamsTopicPartitions[];
 }
 
@@ -197,108 +200,111 @@ export interface StreamsEndpointPartitions {
 export interface StreamsTopicPartitions {
   /** Topic name. */
   topic: string;
-  /** Partitions, from 0. */
+  /** Partition numbers, starting at 0. */
   partitions: number[];
 }
 
-/** The coordinator's answer. */
+/** The coordinator's response to a heartbeat. */
 export interface StreamsGroupHeartbeatResponse {
-  /** The member's epoch from now on. */
+  /** The member epoch to use from now on. */
   memberEpoch: number;
-  /** Speak again within this many milliseconds. */
+  /** Send the next heartbeat within this many milliseconds. */
   heartbeatIntervalMs: number;
-  /** All tasks that the member may have; absent where it leaves. */
+  /** All tasks that the member may own; absent if it is leaving. */
   assignment:
     | StreamsTasks
     | undefined;
-  /** Grows whenever `assignment` changes. */
+  /** Increases whenever `assignment` changes. */
   assignmentVersion: number;
-  /** None where all is well. */
+  /** Empty if the group is healthy. */
   statuses: StreamsStatus[];
-  /** Topics of the application that are not there. The member, or a node that speaks for it, makes them with its own rights. */
+  /**
+   * Internal topics that do not exist yet. The member, or a node that acts on its behalf, creates them with the
+   * member's permissions.
+   */
   topicsToCreate: StreamsInternalTopic[];
-  /** Another number whenever `endpoints` have changed. */
+  /** Changes whenever `endpoints` changes. */
   endpointsEpoch: number;
-  /** Of members with a user_endpoint. */
+  /** The endpoints of members that have a user_endpoint. */
   endpoints: StreamsEndpointPartitions[];
-  /** Tell offsets of tasks that often, in milliseconds. */
+  /** How often to report task offsets, in milliseconds. */
   taskOffsetIntervalMs: number;
-  /** A member that lacks no more than so many records of a task's state may take it over. */
+  /** The maximum changelog lag, in records, at which a member may take over a task. */
   acceptableRecoveryLag: number;
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** Asks for streams groups in full. */
+/** Requests the details of streams groups. */
 export interface DescribeStreamsGroupsRequest {
-  /** At least one. */
+  /** At least one group id. */
   groupIds: string[];
 }
 
-/** Answers. */
+/** The details of each group. */
 export interface DescribeStreamsGroupsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   groups: DescribedStreamsGroup[];
 }
 
-/** One streams group in full. */
+/** The details of one streams group. */
 export interface DescribedStreamsGroup {
   /** Kafka's group.id. */
   groupId: string;
   /**
-   * Kafka's name: Empty, NotReady, Assigning, Reconciling or Stable. Of a group that is not ready topics are missing, or do
-   * not fit together.
+   * The state, by Kafka's name: Empty, NotReady, Assigning, Reconciling or Stable. NotReady means that topics are
+   * missing or incompatible.
    */
   state: string;
-  /** Grows when members, the topology or its topics change. */
+  /** The group epoch, which increases when the members, the topology or its topics change. */
   epoch: number;
-  /** The epoch that the target assignment was made for. */
+  /** The group epoch for which the target assignment was computed. */
   targetEpoch: number;
-  /** Internal topics have the partitions that they were found to need, where these are known. */
+  /** The topology, with the derived partition counts of internal topics where they are known. */
   topology:
     | StreamsTopology
     | undefined;
-  /** In order of ids. */
+  /** Sorted by member id. */
   members: DescribedStreamsMember[];
-  /** Absent on success: GROUP_ID_NOT_FOUND and others. */
+  /** Absent on success. Errors include GROUP_ID_NOT_FOUND. */
   error: Error | undefined;
 }
 
-/** A member of a streams group in full. */
+/** The details of one member of a streams group. */
 export interface DescribedStreamsMember {
-  /** Its id. */
+  /** The member's id. */
   memberId: string;
-  /** A static member's name; empty for others. */
+  /** The instance id of a static member; empty for dynamic members. */
   instanceId: string;
-  /** Its rack. */
+  /** The member's rack. */
   rackId: string;
-  /** Its name for itself. */
+  /** The member's client id. */
   clientId: string;
-  /** Where it is. */
+  /** The member's host. */
   clientHost: string;
-  /** How far it has come. */
+  /** The member's epoch. */
   epoch: number;
-  /** Of the topology that it has. */
+  /** The epoch of the member's topology. */
   topologyEpoch: number;
-  /** The same for members in one process. */
+  /** Identifies the process that the member runs in. */
   processId: string;
-  /** Where it answers questions about its state; absent: nowhere. */
+  /** The endpoint for interactive queries; absent if there is none. */
   userEndpoint:
     | StreamsEndpoint
     | undefined;
-  /** As it gave them. */
+  /** The tags that the member reported. */
   clientTags: { [key: string]: string };
-  /** What it has, without what it is giving up. */
+  /** The member's current tasks, excluding those being revoked. */
   assignment:
     | StreamsTasks
     | undefined;
-  /** What it shall have. */
+  /** The member's target assignment. */
   target:
     | StreamsTasks
     | undefined;
-  /** As it has told last. */
+  /** The changelog offsets that the member last reported. */
   taskOffsets: StreamsTaskOffset[];
-  /** As it has told last. */
+  /** The changelog end offsets that the member last reported. */
   taskEndOffsets: StreamsTaskOffset[];
 }
 

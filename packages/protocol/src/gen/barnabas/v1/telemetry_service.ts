@@ -9,41 +9,41 @@ import _m0 from "protobufjs/minimal.js";
 
 /** One client's metrics. */
 export interface PushTelemetryRequest {
-  /** Chosen by the client once: a UUID, so that no other client has it. 1 to 64 characters. */
+  /** A unique id, such as a UUID, that the client chooses once. 1 to 64 characters. */
   clientInstanceId: string;
-  /** The library that it uses, as `barnabas-typescript`. */
+  /** The client library, such as `barnabas-typescript`. */
   clientSoftwareName: string;
-  /** Its version. */
+  /** The library's version. */
   clientSoftwareVersion: string;
-  /** Values of now. At most 100. */
+  /** The current values of at most 100 metrics. */
   metrics: ClientMetric[];
-  /** The client ends: its values are forgotten. */
+  /** The client is shutting down, so the node discards its metrics. */
   terminating: boolean;
 }
 
-/** A value. */
+/** The value of one metric. */
 export interface ClientMetric {
-  /** Lower-case words with dots between, as Kafka's clients call it without `org.apache.kafka.`: producer.record.send.total. */
+  /** Kafka's dotted, lower-case metric name without the `org.apache.kafka.` prefix, such as producer.record.send.total. */
   name: string;
-  /** Of now; a total since the client began. */
+  /** The current value. Totals are cumulative since the client started. */
   value: number;
 }
 
-/** What is wanted next. */
+/** Instructions for the next push. */
 export interface PushTelemetryResponse {
   /** When to push again, in milliseconds. */
   pushIntervalMs: number;
-  /** Metrics whose names begin with one of these. `*` stands for all; empty: none are wanted now. */
+  /** Prefixes of the metric names to push. `*` matches all; empty means that no metrics are currently requested. */
   requestedMetrics: string[];
 }
 
-/** Asks for names. */
+/** Requests the names of the client metrics subscriptions. */
 export interface ListClientMetricsResourcesRequest {
 }
 
-/** All of them. */
+/** All client metrics subscriptions. */
 export interface ListClientMetricsResourcesResponse {
-  /** In order. */
+  /** The subscription names, sorted. */
   names: string[];
 }
 
@@ -328,16 +328,18 @@ export const ListClientMetricsResourcesResponse = {
 };
 
 /**
- * What clients measure, gathered at the nodes that they talk to (KIP-714), so that an operator sees how clients are
- * doing without touching their programs. Nodes show it on their /metrics page as barnabas_client_metrics.
- * Served by gateways and brokers.
+ * Collects client metrics at the nodes that clients connect to (KIP-714), so that operators can monitor clients without
+ * changing applications. Nodes export them on /metrics as barnabas_client_metrics. Served by gateways and brokers.
  */
 export type TelemetryServiceDefinition = typeof TelemetryServiceDefinition;
 export const TelemetryServiceDefinition = {
   name: "TelemetryService",
   fullName: "barnabas.v1.TelemetryService",
   methods: {
-    /** Brings what was asked for last time, at first nothing, and hears what is wanted next and when. Any node takes it. */
+    /**
+     * Pushes the metrics that the previous response requested (none on the first call), and returns which metrics to push
+     * next and when. Any node accepts the call.
+     */
     pushTelemetry: {
       name: "PushTelemetry",
       requestType: PushTelemetryRequest,
@@ -346,7 +348,10 @@ export const TelemetryServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The names of the subscriptions (configurations of type CLIENT_METRICS) that say what is wanted of which clients. */
+    /**
+     * Lists the client metrics subscriptions (configurations of type CLIENT_METRICS), which select the metrics to collect
+     * from each client.
+     */
     listClientMetricsResources: {
       name: "ListClientMetricsResources",
       requestType: ListClientMetricsResourcesRequest,

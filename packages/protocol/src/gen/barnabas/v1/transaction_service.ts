@@ -12,67 +12,69 @@ import { SubscribePosition } from "./group_service.js";
 import { ExpectedKey } from "./log_service.js";
 import { Record } from "./record.js";
 
-/** Where a transactional id stands. */
+/** The state of a transactional id. */
 export enum TransactionState {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
-  /** EMPTY - Nothing has been written since the producer began. */
+  /** EMPTY - The producer has written nothing since it was initialized. */
   EMPTY = 1,
   /** ONGOING - A transaction is open. */
   ONGOING = 2,
-  /** PREPARE_COMMIT - It is committed, and its partitions are being told. */
+  /** PREPARE_COMMIT - The commit is decided, and markers are being written to the partitions. */
   PREPARE_COMMIT = 3,
-  /** PREPARE_ABORT - It is aborted, and its partitions are being told. */
+  /** PREPARE_ABORT - The abort is decided, and markers are being written to the partitions. */
   PREPARE_ABORT = 4,
-  /** COMPLETE_COMMIT - The last one was committed. */
+  /** COMPLETE_COMMIT - The last transaction was committed. */
   COMPLETE_COMMIT = 5,
-  /** COMPLETE_ABORT - The last one was aborted. */
+  /** COMPLETE_ABORT - The last transaction was aborted. */
   COMPLETE_ABORT = 6,
 }
 
-/** Begins a producer. */
+/** Initializes a transactional producer. */
 export interface InitTransactionsRequest {
-  /** Kafka's transactional.id; 1 to 255 characters. The same after each restart of the same part of a service. */
+  /** Kafka's transactional.id; 1 to 255 characters. It must stay the same across restarts of an application instance. */
   transactionalId: string;
   /**
-   * How long a transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. Above the
-   * cluster's transaction.max.timeout.ms: INVALID_TRANSACTION_TIMEOUT.
+   * How long a transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. A value above the
+   * cluster's transaction.max.timeout.ms is INVALID_TRANSACTION_TIMEOUT.
    */
   transactionTimeoutMs: number;
   /**
-   * A producer that goes on after an error: its id and epoch. PRODUCER_FENCED if another has begun meanwhile.
-   * Absent: a new producer.
+   * The current id of a producer that is recovering from an error; absent for a new producer. The call fails with
+   * PRODUCER_FENCED if another producer has been initialized in the meantime.
    */
   producerId?:
     | number
     | undefined;
-  /** With producer_id. */
+  /** The producer's current epoch. Set together with producer_id. */
   producerEpoch?: number | undefined;
 }
 
 /** The producer's identity. */
 export interface InitTransactionsResponse {
-  /** For batch headers. */
+  /** The producer id to put in batch headers. */
   producerId: number;
-  /** For batch headers. Sequences begin at 0 in each partition. */
+  /** The producer epoch to put in batch headers. Sequence numbers start at 0 in each partition. */
   producerEpoch: number;
   /** Absent on success. */
   error:
     | Error
     | undefined;
   /**
-   * The producer may commit a transaction of a single batch by writing it: without the transactional flag, with its id
-   * and epoch, in a ProduceRequest that names the transactional id. Its epoch stays, and its sequences go on. Where such
-   * a batch has no clear answer, InitTransactions with the producer's id keeps it from arriving later.
+   * If true, the producer may commit a single-batch transaction just by writing the batch: with its id and epoch but
+   * without the transactional flag, in a ProduceRequest that has the transactional id. The epoch is unchanged and
+   * sequence numbers continue. If the outcome of such a write is unknown, InitTransactions with the producer's id
+   * prevents it from being appended later.
    */
   directCommits?:
     | boolean
     | undefined;
   /**
-   * The producer may commit a transaction in one partition at its leader. It sends every batch with registers_partitions
-   * of ProduceRequest, and behind them a commit marker: a control batch with the transactional flag, the coordinator epoch
-   * -1 and the next sequence. Its epoch stays, and its sequences go on. Any other transaction ends by EndTransaction.
-   * Where the marker has no clear answer, InitTransactions with the producer's id ends the transaction.
+   * If true, the producer may commit a single-partition transaction directly at the leader. It sends every batch with
+   * registers_partitions set in ProduceRequest, followed by a commit marker: a control batch with the transactional
+   * flag, coordinator epoch -1 and the next sequence number. The epoch is unchanged and sequence numbers continue. All
+   * other transactions end with EndTransaction. If the outcome of writing the marker is unknown, InitTransactions with
+   * the producer's id ends the transaction.
    */
   leaderCommits?: boolean | undefined;
 }
@@ -81,15 +83,15 @@ export interface InitTransactionsResponse {
 export interface EndTransactionRequest {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** The producer's. */
+  /** The producer's id. */
   producerId: number;
-  /** The producer's. */
+  /** The producer's epoch. */
   producerEpoch: number;
   /** True commits, false aborts. */
   commit: boolean;
   /**
-   * The producer goes on with the next epoch in the same partitions and groups: they stay registered for it, where it had
-   * something open. See leader_commits of InitTransactionsResponse.
+   * If the producer had an open transaction, keeps its partitions and groups registered for the next epoch. See
+   * leader_commits in InitTransactionsResponse.
    */
   keepsPartitions?:
     | boolean
@@ -101,88 +103,94 @@ export interface EndTransactionRequest {
   requestDigest?: Buffer | undefined;
 }
 
-/** It is decided, and by now mostly visible. */
+/** The outcome is decided, and is usually already visible to consumers. */
 export interface EndTransactionResponse {
-  /** For the next transaction. */
+  /** The producer id for the next transaction. */
   producerId: number;
-  /** For the next transaction, whose sequences begin at 0; -1: call InitTransactions first. */
+  /** The producer epoch for the next transaction, whose sequence numbers start at 0. If -1, call InitTransactions first. */
   producerEpoch: number;
   /**
-   * Absent on success. INVALID_TXN_STATE where the transaction has ended the other way, by its time-out for example;
-   * PRODUCER_FENCED where another producer has begun.
+   * Absent on success. INVALID_TXN_STATE if the transaction has already ended with the opposite outcome, for example by
+   * timing out. PRODUCER_FENCED if another producer has been initialized.
    */
   error:
     | Error
     | undefined;
   /**
-   * False: partitions are still to be told. The next transaction asks for each of its own then: it uses neither
-   * direct_commits nor leader_commits.
+   * False if markers have yet to be written to some partitions. The next transaction must then add each of its
+   * partitions through the coordinator, and can use neither direct_commits nor leader_commits.
    */
   isTold?: boolean | undefined;
 }
 
-/** Names the producer's open transaction. */
+/** Identifies the open transaction to prepare. */
 export interface PrepareTransactionRequest {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** The producer's. */
+  /** The producer's id. */
   producerId: number;
-  /** The producer's. */
+  /** The producer's epoch. */
   producerEpoch: number;
-  /** It has written batches with registers_partitions, of which the coordinator does not know. */
+  /** The producer has written batches with registers_partitions, which the coordinator does not know about. */
   hasWritten?: boolean | undefined;
 }
 
-/** It waits for EndTransaction or CompleteTransaction. */
+/** The transaction is prepared and waits for EndTransaction or CompleteTransaction. */
 export interface PrepareTransactionResponse {
   /**
-   * Names the transaction to CompleteTransaction; Kafka's PreparedTxnState as text. Empty where nothing was written, and
-   * to be kept all the same.
+   * Identifies the transaction in CompleteTransaction; Kafka's PreparedTxnState as text. It is empty if nothing was
+   * written, and must be stored even then.
    */
   state: string;
   /**
-   * Absent on success. INVALID_TXN_STATE where the transaction has been aborted, PRODUCER_FENCED where another producer
-   * has begun.
+   * Absent on success. INVALID_TXN_STATE if the transaction has been aborted. PRODUCER_FENCED if another producer has
+   * been initialized.
    */
   error: Error | undefined;
 }
 
-/** Ends what an earlier process has prepared. */
+/** Completes a transaction that an earlier process prepared. */
 export interface CompleteTransactionRequest {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** Of the last transaction whose other half was committed, as PrepareTransaction or Transact gave it; empty: none was. */
+  /**
+   * The state that PrepareTransaction or Transact returned for the last transaction that was committed in the external
+   * system; empty if there is none.
+   */
   state: string;
 }
 
-/** Nothing of the transactional id is open. */
+/** The transactional id no longer has an open transaction. */
 export interface CompleteTransactionResponse {
-  /** True: what was open is committed. False: it is aborted. Absent: nothing was open. */
+  /** True if the open transaction was committed, false if it was aborted, and absent if none was open. */
   committed?:
     | boolean
     | undefined;
-  /** Absent on success. INVALID_REQUEST for a state that no coordinator gave. */
+  /** Absent on success. INVALID_REQUEST if `state` was not issued by a coordinator. */
   error: Error | undefined;
 }
 
-/** A transaction, or on a stream a part of one. */
+/** A whole transaction or, on a stream, a part of one. */
 export interface TransactRequest {
   /**
-   * Kafka's transactional.id: the same after each restart of one part of a service, and no other's. A stream fences
-   * the one before it with the same id, and aborts what that left open. In the first message; empty in later ones.
+   * Kafka's transactional.id: unique to one application instance and stable across its restarts. A new stream fences
+   * the previous stream with the same id and aborts its open transaction. Set it in the first message only.
    */
   transactionalId: string;
-  /** How long the transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. In the first message. */
+  /**
+   * How long the transaction may stay open before it is aborted, in milliseconds; 0 means 60,000. Set it in the first
+   * message.
+   */
   transactionTimeoutMs: number;
   /** Records to write. */
   records: TransactRecords[];
-  /** How far groups have read what the records were made of. */
+  /** Consumer group offsets to commit with the transaction, typically those of the input records. */
   offsets: TransactOffsets[];
-  /** Commit, once all of this and of the messages before is written. In the last message. */
+  /** Commit once this message and all earlier ones have been written. Set it in the last message. */
   commit: boolean;
   /**
-   * Instead of `commit`: everything is written and waits for CompleteTransaction. In the last message. Earlier releases
-   * pass over it, and commit: upgrade all nodes before you use it.
+   * Set instead of `commit`, in the last message, to write everything and wait for CompleteTransaction. Earlier
+   * releases ignore the field and commit: upgrade all nodes before you use it.
    */
   prepare: boolean;
   /**
@@ -198,30 +206,33 @@ export interface TransactRequest {
   /**
    * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
    * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
-   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and 30,000 ms
-   * at least. TransactStream only.
+   * does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
+   * 30,000 ms. TransactStream only.
    */
   heartbeat?: boolean | undefined;
 }
 
-/** Records of one topic. */
+/** Records for one topic. */
 export interface TransactRecords {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. Absent: by the key's hash as Kafka's default partitioner does (murmur2), else sticky. */
+  /**
+   * Partition number, starting at 0. If absent, records are partitioned by key hash, like Kafka's default partitioner
+   * (murmur2), with sticky partitioning for records without a key.
+   */
   partition?:
     | number
     | undefined;
-  /** In order. */
+  /** The records, in order. */
   records: Record[];
   /**
-   * As in ConditionalAppend, judged with the first record; otherwise the transaction is aborted with APPEND_CONFLICT.
-   * Earlier releases pass over both fields: upgrade all nodes before you use them.
+   * As in ConditionalAppend, checked when the first record is appended. On a mismatch the transaction is aborted with
+   * APPEND_CONFLICT. Earlier releases ignore this field and `expected_keys`: upgrade all nodes before you use them.
    */
   expectedEndOffset?:
     | number
     | undefined;
-  /** The same of keys. */
+  /** The expected last offsets of keys, checked like `expected_end_offset`. */
   expectedKeys: ExpectedKey[];
 }
 
@@ -229,23 +240,23 @@ export interface TransactRecords {
 export interface TransactOffsets {
   /** Kafka's group.id. */
   groupId: string;
-  /** As `joined` of the member's Subscribe stream gave it; empty for a caller that is no member. */
+  /** From `joined` on the member's Subscribe stream; empty if the caller is not a member. */
   memberId: string;
-  /** As `joined` or the last `assigned` gave it; -1 or absent for a caller that is no member. */
+  /** From `joined` or the last `assigned`; -1 or absent if the caller is not a member. */
   memberEpoch?:
     | number
     | undefined;
-  /** As `joined` gave it. */
+  /** From `joined`. */
   incarnation: number;
-  /** As `records` gave them: the group goes on there. */
+  /** The positions from `records`, at which the group will resume. */
   positions: SubscribePosition[];
 }
 
-/** How it has ended. */
+/** The outcome of the transaction. */
 export interface TransactResponse {
-  /** The transaction is committed. False where it was to be prepared. */
+  /** True if the transaction is committed; false if it was prepared instead. */
   committed: boolean;
-  /** Names the prepared transaction to CompleteTransaction, as in PrepareTransactionResponse. */
+  /** Identifies the prepared transaction in CompleteTransaction, as in PrepareTransactionResponse. */
   preparedState: string;
   /** True if an earlier attempt of this call was committed, and this one committed nothing. Absent otherwise. */
   duplicate?:
@@ -258,75 +269,81 @@ export interface TransactResponse {
   heartbeat?: boolean | undefined;
 }
 
-/** Asks for transactional ids. */
+/** Requests a list of transactional ids. */
 export interface ListTransactionsRequest {
-  /** Only these states; empty: all. */
+  /** Filter by state; empty means all. */
   states: TransactionState[];
-  /** Only these producers; empty: all. */
+  /** Filter by producer id; empty means all. */
   producerIds: number[];
-  /** Only transactions that have been open for at least this many milliseconds; 0: all. */
+  /** Return only transactions that have been open for at least this many milliseconds; 0 means all. */
   minDurationMs: number;
 }
 
-/** Transactional ids. */
+/** The matching transactional ids. */
 export interface ListTransactionsResponse {
-  /** By transactional id. */
+  /** Sorted by transactional id. */
   transactions: ListedTransaction[];
-  /** Coordinators that could not be asked: what they have is missing. */
+  /** Errors from coordinators that could not be reached. Their transactions are missing from the list. */
   errors: Error[];
 }
 
-/** One of them. */
+/** A transactional id in a list. */
 export interface ListedTransaction {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** The producer that has it. */
+  /** The producer that currently holds the transactional id. */
   producerId: number;
-  /** Where it stands. */
+  /** The transaction's state. */
   state: TransactionState;
-  /** Broker that coordinates it. */
+  /** Broker id of the coordinator. */
   coordinatorId: number;
 }
 
-/** Asks for details. */
+/** Requests the details of transactional ids. */
 export interface DescribeTransactionsRequest {
-  /** At least one. */
+  /** At least one transactional id. */
   transactionalIds: string[];
 }
 
-/** Details. */
+/** The details of each transactional id. */
 export interface DescribeTransactionsResponse {
-  /** In the order of the request. */
+  /** In request order. */
   transactions: DescribedTransaction[];
 }
 
-/** One transactional id. */
+/** The details of one transactional id. */
 export interface DescribedTransaction {
   /** Kafka's transactional.id. */
   transactionalId: string;
-  /** Where it stands. */
+  /** The transaction's state. */
   state: TransactionState;
-  /** The producer that has it. */
+  /** The producer that currently holds the transactional id. */
   producerId: number;
-  /** Its epoch. */
+  /** The producer's epoch. */
   producerEpoch: number;
-  /** How long a transaction may stay open, in milliseconds. */
+  /** The transaction timeout, in milliseconds. */
   timeoutMs: number;
-  /** When the open one began, in milliseconds since the Unix epoch; -1: none is open. */
+  /** When the open transaction started, in milliseconds since the Unix epoch; -1 if none is open. */
   startedMs: number;
-  /** What it has written to, and where its producer may write without asking the coordinator. */
+  /**
+   * The partitions that the transaction has written to, and those that its producer may write to without contacting the
+   * coordinator.
+   */
   partitions: TransactionPartition[];
-  /** Groups in which it commits offsets. */
+  /** The groups for which the transaction commits offsets. */
   groups: string[];
-  /** Broker that coordinates it; -1 on failure. */
+  /** Broker id of the coordinator; -1 on failure. */
   coordinatorId: number;
-  /** Absent on success. TRANSACTIONAL_ID_NOT_FOUND. */
+  /** Absent on success. TRANSACTIONAL_ID_NOT_FOUND for an unknown id. */
   error:
     | Error
     | undefined;
-  /** The open transaction is prepared: no time-out ends it. */
+  /** The open transaction is prepared and cannot time out. */
   prepared: boolean;
-  /** The epoch with which its producer began, as long as that one alone has ended its transactions; absent otherwise. */
+  /**
+   * The epoch at which the producer was initialized. Present only while every transaction since then was ended by that
+   * producer itself.
+   */
   beganEpoch?:
     | number
     | undefined;
@@ -336,21 +353,21 @@ export interface DescribedTransaction {
 
 /** A partition. */
 export interface TransactionPartition {
-  /** Topic name; empty where the topic is gone. */
+  /** Topic name; empty if the topic has been deleted. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
 }
 
-/** Asks for producers. */
+/** Requests the producer state of partitions. */
 export interface DescribeProducersRequest {
-  /** At least one. */
+  /** At least one partition. */
   partitions: TransactionPartition[];
 }
 
 /** Producers by partition. */
 export interface DescribeProducersResponse {
-  /** In the order of the request. */
+  /** In request order. */
   partitions: PartitionProducers[];
 }
 
@@ -358,43 +375,43 @@ export interface DescribeProducersResponse {
 export interface PartitionProducers {
   /** Topic name. */
   topic: string;
-  /** Partition, from 0. */
+  /** Partition number, starting at 0. */
   partition: number;
-  /** Those that the partition remembers (producer.id.expiration.ms). */
+  /** The producers for which the partition still has state (see producer.id.expiration.ms). */
   producers: ProducerDetails[];
   /** Absent on success. */
   error: Error | undefined;
 }
 
-/** One producer. */
+/** The state of one producer in a partition. */
 export interface ProducerDetails {
-  /** As in batch headers. */
+  /** The producer id, as in batch headers. */
   producerId: number;
-  /** As in batch headers. */
+  /** The producer epoch, as in batch headers. */
   producerEpoch: number;
-  /** Sequence of its last record; -1: not known. */
+  /** Sequence number of the producer's last record; -1 if unknown. */
   lastSequence: number;
-  /** When it last wrote, in milliseconds since the Unix epoch. */
+  /** Time of the producer's last write, in milliseconds since the Unix epoch. */
   lastTimestampMs: number;
-  /** First offset of the transaction that it has open here; -1: none. */
+  /** First offset of the producer's open transaction in this partition; -1 if there is none. */
   transactionStartOffset: number;
 }
 
-/** Names what to abort: a transactional id, or a producer in one partition. */
+/** Identifies the transaction to abort: by transactional id, or by partition and producer id. */
 export interface AbortTransactionRequest {
-  /** Kafka's transactional.id; empty with `partition`. */
+  /** Kafka's transactional.id; empty if `partition` is set. */
   transactionalId: string;
-  /** Where a transaction hangs. */
+  /** The partition that has a hanging transaction. */
   partition:
     | TransactionPartition
     | undefined;
-  /** With `partition`: whose. */
+  /** With `partition`: the producer of the hanging transaction. */
   producerId: number;
 }
 
-/** It is aborted. */
+/** The result of the abort. */
 export interface AbortTransactionResponse {
-  /** Absent on success. INVALID_TXN_STATE where nothing is open; TRANSACTIONAL_ID_NOT_FOUND. */
+  /** Absent on success. INVALID_TXN_STATE if no transaction is open, or TRANSACTIONAL_ID_NOT_FOUND. */
   error: Error | undefined;
 }
 
@@ -2317,17 +2334,20 @@ export const AbortTransactionResponse = {
 };
 
 /**
- * Transactions: records in several partitions, and offsets of groups, that become visible together or not at
- * all. The model is Kafka's (KIP-98, KIP-447, KIP-890). Gateways serve every call for every transactional id;
- * brokers serve those whose transactional ids they coordinate, and answer NOT_COORDINATOR for others. Needs the
- * feature transaction.version (UNSUPPORTED_VERSION without it). docs/protocols/transactions.md has the sequences.
+ * Transactions atomically write records to several partitions and commit consumer group offsets. The model is Kafka's
+ * (KIP-98, KIP-447, KIP-890). Gateways serve every call for every transactional id. Brokers serve the transactional ids
+ * that they coordinate and return NOT_COORDINATOR for others. Requires the feature transaction.version
+ * (UNSUPPORTED_VERSION otherwise). See docs/protocols/transactions.md for the message sequences.
  */
 export type TransactionServiceDefinition = typeof TransactionServiceDefinition;
 export const TransactionServiceDefinition = {
   name: "TransactionService",
   fullName: "barnabas.v1.TransactionService",
   methods: {
-    /** Begins a producer under a transactional id: fences the one before it and ends what that one left open. */
+    /**
+     * Initializes a producer for a transactional id. Fences the previous producer and ends any transaction that it left
+     * open.
+     */
     initTransactions: {
       name: "InitTransactions",
       requestType: InitTransactionsRequest,
@@ -2336,7 +2356,7 @@ export const TransactionServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Commits or aborts the producer's transaction. May be sent again. */
+    /** Commits or aborts the producer's transaction. Safe to retry. */
     endTransaction: {
       name: "EndTransaction",
       requestType: EndTransactionRequest,
@@ -2346,10 +2366,10 @@ export const TransactionServiceDefinition = {
       options: {},
     },
     /**
-     * The first half of a commit in two phases, with a database for example (KIP-939): what the producer has written so far
-     * waits for its end, whatever dies and however long it takes. Between this call and the end the caller keeps `state`
-     * where its other half is decided. Needs transaction.two.phase.commit.enable at the brokers
-     * (TRANSACTIONAL_ID_AUTHORIZATION_FAILED) and level 3 of transaction.version.
+     * The first phase of a two-phase commit, for example with a database (KIP-939). The transaction then stays open until
+     * it is explicitly completed, regardless of crashes and timeouts. Before completing it, the caller stores `state` in
+     * the external system that decides the outcome. Requires transaction.two.phase.commit.enable on the brokers
+     * (TRANSACTIONAL_ID_AUTHORIZATION_FAILED otherwise) and transaction.version 3.
      */
     prepareTransaction: {
       name: "PrepareTransaction",
@@ -2360,9 +2380,9 @@ export const TransactionServiceDefinition = {
       options: {},
     },
     /**
-     * The second half, after a crash: commits what the transactional id has open if it is the transaction that `state`
-     * names, and aborts anything else. Call it before InitTransactions, which is refused while a prepared transaction is
-     * open. May be sent again.
+     * The second phase, used for recovery after a crash. Commits the transactional id's open transaction if it matches
+     * `state`, and aborts it otherwise. Call it before InitTransactions, which is rejected while a prepared transaction
+     * is open. Safe to retry.
      */
     completeTransaction: {
       name: "CompleteTransaction",
@@ -2373,8 +2393,9 @@ export const TransactionServiceDefinition = {
       options: {},
     },
     /**
-     * A whole transaction in one message, for clients in any language: committed when this succeeds, whatever `commit`
-     * says, unless it is to be prepared. The unary twin of TransactStream. Safe to retry with a request_id.
+     * Runs a whole transaction in one message, for clients in any language. This is the unary form of TransactStream. If
+     * the call succeeds, the transaction is committed regardless of `commit`, unless `prepare` is set. Safe to retry with
+     * a request_id.
      * buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
      */
     transact: {
@@ -2386,11 +2407,10 @@ export const TransactionServiceDefinition = {
       options: {},
     },
     /**
-     * One transaction in one stream, for clients in any language: records, offsets, and `commit`. Everything
-     * becomes visible together, or nothing does: a stream that ends or breaks without `commit` is aborted. The call
-     * succeeds once the transaction is committed, and otherwise fails with what went wrong. If it breaks after `commit`
-     * was sent, send it again with the same request_id. Served by gateways and brokers for every
-     * transactional id.
+     * Runs one transaction on one stream, for clients in any language: send records and offsets, then `commit`. If the
+     * stream ends or breaks before `commit`, the transaction is aborted and none of it becomes visible. The call succeeds
+     * once the transaction is committed, and otherwise fails with the cause. If the stream breaks after `commit` was
+     * sent, retry with the same request_id. Gateways and brokers serve it for every transactional id.
      * buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
      * buf:lint:ignore RPC_REQUEST_STANDARD_NAME
      * buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
@@ -2403,7 +2423,7 @@ export const TransactionServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** Transactional ids and where they stand. A broker lists those that it coordinates, a gateway all. */
+    /** Lists transactional ids and their states. A broker lists those that it coordinates; a gateway lists all. */
     listTransactions: {
       name: "ListTransactions",
       requestType: ListTransactionsRequest,
@@ -2412,7 +2432,7 @@ export const TransactionServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** What transactions have written to. */
+    /** Describes transactions, including the partitions that they have written to. */
     describeTransactions: {
       name: "DescribeTransactions",
       requestType: DescribeTransactionsRequest,
@@ -2421,7 +2441,10 @@ export const TransactionServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Producers that partitions remember, and what they have open. Brokers answer for partitions they lead. */
+    /**
+     * Describes the producer state of partitions, including open transactions. A broker answers for the partitions that
+     * it leads.
+     */
     describeProducers: {
       name: "DescribeProducers",
       requestType: DescribeProducersRequest,
@@ -2431,8 +2454,8 @@ export const TransactionServiceDefinition = {
       options: {},
     },
     /**
-     * Aborts a transaction in place of its producer, which is fenced; or ends what one partition has open of a
-     * transaction that no coordinator knows any more.
+     * Aborts a transaction on behalf of its producer and fences the producer. Alternatively, aborts a hanging
+     * transaction, one that no coordinator knows any more, in a single partition.
      */
     abortTransaction: {
       name: "AbortTransaction",
