@@ -108,7 +108,9 @@ test('a replica that is corrupt is found when it is read, hands over, and is fet
   await client
     .admin()
     .createTopics([{ name: 'rot', partitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }]);
-  await produce('rot', 0, 300, 'record ');
+  // The last batch is verified at startup, so the damage goes into an earlier one.
+  await produce('rot', 0, 200, 'record ');
+  await produce('rot', 200, 300, 'record ');
   const [leader, rotten, sound] = (await partitionOf('rot')).replicas as [number, number, number];
   await nodes.stop(`broker-${rotten}`, 5_000);
   await rot(rotten, 'rot', 'record 150');
