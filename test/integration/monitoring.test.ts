@@ -26,7 +26,9 @@ afterAll(() => nodes?.close());
 
 async function scrape(): Promise<string> {
   const { http } = node;
-  return (await fetch(`http://${http === undefined ? '' : formatAddress(http)}/metrics`)).text();
+  // The node shares this event loop, so its idle timeout can close a kept connection just as it is reused.
+  const options = { headers: { connection: 'close' } };
+  return (await fetch(`http://${http === undefined ? '' : formatAddress(http)}/metrics`, options)).text();
 }
 
 test('a node shows sizes of logs, room on its disks, and how far groups are behind', async () => {
