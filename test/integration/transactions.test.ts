@@ -105,7 +105,7 @@ test('what is sent becomes visible together, and a producer that is replaced wri
 
 test('a prepared transaction ends as the database has it, though its process and its coordinator are gone', async () => {
   const prepare = async (value: string): Promise<string> => {
-    const producer = client.producer({ transactionalId: 'shop', transactionTimeoutMs: 1_000, lingerMs: 0 });
+    const producer = client.producer({ transactionalId: 'shop', lingerMs: 0 });
     const open = await producer.transaction();
     void open.send({ topic: 'out', partition: 0, value });
     const preparing = open.prepare();
