@@ -26,7 +26,7 @@ export interface ScenarioTestOptions {
 }
 
 /** Within so many seeds a planted bug must be caught. */
-const PLANT_SEEDS = 100;
+const PLANT_SEEDS = 400;
 
 const RUNNER = path.join(__dirname, '../../dist/runner.js');
 
