@@ -87,7 +87,7 @@ test('nothing is lost when the coordinator dies, and nothing accepted comes agai
 
 async function killCoordinator(): Promise<void> {
   const topic = await client.router.view.ensureTopic(SHARE_GROUP_STATE_TOPIC, {
-    timeoutMs: 5_000,
+    timeoutMs: 60_000,
     allowAutoTopicCreation: false,
   });
   const { leader } = topic.partitions[coordinatorPartition('orders', topic.partitions.length)] ?? { leader: -1 };

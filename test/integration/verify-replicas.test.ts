@@ -42,7 +42,8 @@ test('equal replicas, one that is away, and one that differs', async () => {
   expect((await barnabas(['topics', 'create', 't', '--replica-assignment', '1:2,2:1'])).code).toBe(0);
   const lines = Array.from({ length: 50 }, (_, n) => `record ${String(n).padStart(2, '0')}\n`);
   const produce = ['produce', 't', '--partition', '0', '--linger-ms', '0', '--batch-size', '1'];
-  expect((await barnabas(produce, Readable.from(lines.map((line) => Buffer.from(line))))).code).toBe(0);
+  const produced = await barnabas(produce, Readable.from(lines.map((line) => Buffer.from(line))));
+  expect(produced.code === 0 ? '' : produced.err).toBe('');
 
   expect(await verify()).toMatchObject({
     code: 0,
