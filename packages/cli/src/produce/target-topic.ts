@@ -11,6 +11,8 @@ import { count } from '../text/quantities.js';
 
 /** How long a topic may take to appear. */
 const TIMEOUT_MS = 3_000;
+/** How long to wait for the metadata of a topic that is known to exist. */
+const EXISTING_TIMEOUT_MS = 30_000;
 /** A larger number in the input is taken for a mistake. */
 const MOST_PARTITIONS = 1_000;
 
@@ -33,13 +35,17 @@ export class TargetTopic {
   /** Finds or makes it. UNKNOWN_TOPIC_OR_PARTITION where there is none, and the cluster makes none. */
   async open(): Promise<void> {
     const admin = this.client.admin();
+    let timeoutMs = TIMEOUT_MS;
     const isThere = await admin.describeTopics([this.name]).then(
-      () => true,
+      () => {
+        timeoutMs = EXISTING_TIMEOUT_MS;
+        return true;
+      },
       (error: unknown) => !hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION'),
     );
     const others = isThere ? [] : await admin.listTopics().catch(() => []);
     const { view } = this.client.router;
-    const { partitions } = await view.ensureTopic(this.name, { timeoutMs: TIMEOUT_MS, allowAutoTopicCreation: true });
+    const { partitions } = await view.ensureTopic(this.name, { timeoutMs, allowAutoTopicCreation: true });
     this.partitions = partitions.length;
     if (isThere) return;
     this.#isNew = true;
