@@ -32,7 +32,7 @@ export const clusterScenario: Scenario = {
     morePartitions: 2,
     election: 2,
     unsteadyFollower: 20,
-    burst: 20,
+    burst: 10,
     slowControllers: 2,
     kill: 2,
     powerLoss: 2,
