@@ -88,7 +88,7 @@ export class Build {
   addStreamSource(name: string, topics: readonly string[] | RegExp, options: SourceOptions): string {
     const subscription = topics instanceof RegExp ? String(topics) : JSON.stringify([...new Set(topics)].sort());
     const first = this.#streamSources.get(subscription);
-    if (first !== undefined) return this.topology.shareSource(first, name, options);
+    if (first !== undefined) return Topology.shareSource(this.topology, first, name, options);
     this.topology.addSource(name, topics, options);
     this.#streamSources.set(subscription, name);
     return name;

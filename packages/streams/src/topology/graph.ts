@@ -65,8 +65,8 @@ export class Topology {
   }
 
   /** @internal Returns the node for another reader of a source's topics: the source itself, if both read alike. */
-  shareSource(source: string, name: string, options: SourceOptions): string {
-    const first = this.#nodes.get(source) as SourceNode;
+  static shareSource(topology: Topology, source: string, name: string, options: SourceOptions): string {
+    const first = topology.#nodes.get(source) as SourceNode;
     const [one, other] = [first.options.offsetReset, options.offsetReset];
     if (one !== undefined && other !== undefined && one !== other) {
       throw new StreamsError(
@@ -74,10 +74,10 @@ export class Topology {
         `Sources ${source} and ${name} read the same topics with offsetReset ${one} and ${other}. Give both the same.`,
       );
     }
-    this.#nodes.set(source, { ...first, options: { ...first.options, offsetReset: one ?? other } });
+    topology.#nodes.set(source, { ...first, options: { ...first.options, offsetReset: one ?? other } });
     if ((['key', 'value', 'timestampExtractor'] as const).every((key) => first.options[key] === options[key]))
       return source;
-    this.#add({
+    topology.#add({
       kind: 'source',
       name,
       topics: [],
