@@ -37,7 +37,7 @@ export const groupsScenario: Scenario = {
     'heartbeats refused with NOT_COORDINATOR': 10,
     'heartbeats refused with UNRELEASED_INSTANCE_ID': 10,
     'offsets reset': 1,
-    'commits that came once more': 10,
+    'commits that came once more': 5,
     leave: 2,
     crash: 5,
     stall: 2,
