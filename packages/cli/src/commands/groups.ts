@@ -1,5 +1,4 @@
 /** Command and option definitions for `barnabas groups …`. */
-import { Option } from 'commander';
 import type { Command } from 'commander';
 import { dateTime, duration, groupStates } from '../groups/option-parsers.js';
 import { gatherTopics } from '../groups/topic-selection.js';
@@ -67,7 +66,7 @@ is a static member that has stopped.`,
     .option('--all-groups', 'all groups, including those created later')
     .option('--interval-ms <ms>', 'refresh interval', wholeNumber(1), 1000)
     .option('--count <n>', 'exit after this many refreshes', wholeNumber(1))
-    .addOption(new Option('--looks <n>', 'alias of --count').argParser(wholeNumber(1)).hideHelp())
+    .option('--looks <n>', 'deprecated alias of --count', wholeNumber(1))
     .action(run(async () => (await import('../actions/groups-watch.js')).watchGroups));
 }
 
