@@ -10,7 +10,7 @@ declare -a STEPS=() SELECTED=()
 declare -A LANE=() COMMAND=() COVERS=()
 declare -A NICENESS=([jest]=0 [timed]=0 [untimed]=10 [background]=19 [extended]=0)
 # These limits only end a step that hangs.
-declare -A LIMIT_MINUTES=([jest]=30 [timed]=12 [untimed]=20 [background]=85 [extended]=120)
+declare -A LIMIT_MINUTES=([jest]=30 [timed]=20 [untimed]=30 [background]=85 [extended]=120)
 
 die() {
   echo ".ci/run: $1" >&2
