@@ -6,15 +6,16 @@ jest.setTimeout(300_000);
 
 testScenario(clusterScenario, {
   caughtAt: {
+    'count-shrinks-at-once': 2,
     'truncate-to-high-watermark': 1,
     'trust-older-disks': 3,
     'never-refill-controllers': 4,
     'out-of-files-is-final': 15,
-    'unclassified-read-errors': 6,
-    'acknowledge-before-fsync': 1,
-    'follower-acknowledges-on-append': 61,
-    'ignore-broker-epochs': 31,
-    'ignore-pending-admissions': 4,
+    'unclassified-read-errors': 7,
+    'acknowledge-before-fsync': 22,
+    'follower-acknowledges-on-append': 43,
+    'ignore-broker-epochs': 41,
+    'ignore-pending-admissions': 17,
   },
   rare: [
     'admit-by-the-watermark-alone',

@@ -7,16 +7,16 @@ jest.setTimeout(300_000);
 testScenario(groupsScenario, {
   caughtAt: {
     'answer-after-losing-the-lead': 7,
-    'assign-before-revoked': 33,
-    'every-commit-rewinds': 19,
-    'late-rewinds': 6,
-    'ignore-incarnations': 4,
-    'static-without-fencing': 1,
-    'look-at-no-metadata': 14,
+    'assign-before-revoked': 37,
+    'every-commit-rewinds': 6,
+    'late-rewinds': 19,
+    'ignore-incarnations': 7,
+    'static-without-fencing': 4,
+    'look-at-no-metadata': 3,
     'never-remove': 4,
     'unbalanced-targets': 1,
     'targets-that-move': 1,
     'go-on-after-fencing': 4,
-    'rejoin-under-one-incarnation': 4,
+    'rejoin-under-one-incarnation': 7,
   },
 });

@@ -5,5 +5,12 @@ import { transactionsScenario } from './scenario.js';
 jest.setTimeout(300_000);
 
 testScenario(transactionsScenario, {
-  caughtAt: { 'forget-sequences': 3, 'late-behind-others': 33, 'forget-direct': 3, 'take-old-epochs': 30 },
+  caughtAt: {
+    'late-in-next': 16,
+    'judge-retries': 4,
+    'forget-sequences': 4,
+    'late-behind-others': 32,
+    'forget-direct': 3,
+    'take-old-epochs': 30,
+  },
 });
