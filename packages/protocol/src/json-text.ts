@@ -16,7 +16,7 @@ export function parseJson(text: string): unknown {
   return LONG_INTEGER.test(text) ? new ExactReader(text, wholeOrDouble).read() : parsed;
 }
 
-/** For records on their way from one place to another: a fraction that a double would round is an ExactNumber. */
+/** For records in transit: a fraction that a double would round is parsed as an ExactNumber. */
 export function parseJsonExactly(text: string): unknown {
   const parsed: unknown = JSON.parse(text);
   return LONG_NUMBER.test(text) ? new ExactReader(text, numberOf).read() : parsed;
