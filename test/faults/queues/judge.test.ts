@@ -15,6 +15,7 @@ const GOOD: QueueHistory = {
   worked: [worked(1, 0), worked(2, 1_000)],
   letters: [{ number: 3, deliveries: 3 }],
   troubles: [{ fromMs: 4_000, untilMs: 5_000 }],
+  interruptions: [],
   failuresOf: () => 0,
   deliveryCountLimit: 3,
 };
@@ -33,6 +34,18 @@ test('a record may be worked on again for each delivery that has failed', () => 
   });
   expect(kindsOf(history(2))).toEqual([]);
   expect(kindsOf(history(1))).toEqual(['twice']);
+});
+
+test('an interrupted worker explains one repetition of each record that it can have held', () => {
+  const interruption = { worker: 'go-1', fromMs: 0, untilMs: 1_200, maxRecords: 2 };
+  const repeated = [...GOOD.worked, worked(1, 1_500, 'python-1'), worked(2, 1_600, 'python-1')];
+  const kindsWith = (change: object, all = repeated) =>
+    kindsOf({ worked: all, interruptions: [{ ...interruption, ...change }] });
+  expect(kindsWith({})).toEqual([]);
+  expect(kindsWith({ worker: 'go-2' })).toEqual(['twice', 'twice']);
+  expect(kindsWith({ fromMs: 500 })).toEqual(['twice']);
+  expect(kindsWith({ maxRecords: 1 })).toEqual(['twice']);
+  expect(kindsWith({ maxRecords: 9 }, [...repeated, worked(2, 1_700, 'python-1')])).toEqual(['twice']);
 });
 
 test.each([

@@ -2,7 +2,7 @@
  * Compares the workers' output with the records that were sent:
  *
  *   lost          an acknowledged record was neither processed nor abandoned
- *   twice         a record was processed again although no delivery failed: its worker was alive and had enough time
+ *   twice         a record was processed again although no delivery failed and no fault interrupted its worker
  *   order         a record was processed before an earlier one with the same key
  *   dead-letters  a record that always fails was not dead-lettered, or a record was dead-lettered needlessly
  *   counts        a dead letter was delivered fewer or more times than the group's limit
@@ -40,11 +40,25 @@ export interface Trouble {
   untilMs: number;
 }
 
+/**
+ * A worker was killed or paused. The coordinator counts a failed delivery only for the records that it knows to be
+ * started, so the worker's other unacknowledged records are redelivered without a trace in the coordinator's log.
+ */
+export interface Interruption {
+  readonly worker: string;
+  /** The period in which the worker can have processed a record that it then failed to acknowledge. */
+  readonly fromMs: number;
+  readonly untilMs: number;
+  /** The maximum number of such records. */
+  readonly maxRecords: number;
+}
+
 export interface QueueHistory {
   readonly sent: readonly Sent[];
   readonly worked: readonly Worked[];
   readonly letters: readonly Letter[];
   readonly troubles: readonly Trouble[];
+  readonly interruptions: readonly Interruption[];
   /** How many deliveries have failed as the coordinator has written down: the lock has ended, or the worker was gone. */
   readonly failuresOf: (place: RecordPlace) => number;
   readonly deliveryCountLimit: number;
@@ -65,6 +79,7 @@ export function judge(history: QueueHistory): readonly Anomaly[] {
   const byNumber = new Map<number, Worked[]>();
   for (const one of worked) byNumber.set(one.number, [...(byNumber.get(one.number) ?? []), one]);
   const given = new Map(letters.map((letter) => [letter.number, letter]));
+  const allowances = history.interruptions.map((interruption) => ({ ...interruption, left: interruption.maxRecords }));
   for (const { number, isBad, offset } of sent) {
     const times = byNumber.get(number) ?? [];
     const letter = given.get(number);
@@ -75,13 +90,23 @@ export function judge(history: QueueHistory): readonly Anomaly[] {
     }
     const again = times.filter((one, index) => index > 0 && !isExcused(troubles, times[index - 1] ?? one, one));
     const failures = offset === undefined ? Infinity : failuresOf(offset);
-    if (again.length > failures) {
+    let unexplained = again.length - failures;
+    for (const allowance of allowances) {
+      if (unexplained <= 0 || allowance.left === 0 || !times.some((one) => isInterrupted(one, allowance))) continue;
+      allowance.left -= 1;
+      unexplained -= 1;
+    }
+    if (unexplained > 0) {
       const workers = times.map(({ worker, atMs }) => `${worker} at ${Math.round(atMs)} ms`).join(', ');
       found('twice', `record ${number} by ${workers}; ${failures} deliveries have failed`);
     }
   }
   checkOrder(sent, byNumber, found);
   return anomalies;
+}
+
+function isInterrupted({ worker, atMs }: Worked, interruption: Interruption): boolean {
+  return worker === interruption.worker && atMs >= interruption.fromMs && atMs <= interruption.untilMs;
 }
 
 function isExcused(troubles: readonly Trouble[], before: Worked, again: Worked): boolean {

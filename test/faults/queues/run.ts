@@ -18,7 +18,7 @@ import type { Program } from '../../support/examples.js';
 import { Crew } from './crew.js';
 import { readFailures } from './failures.js';
 import { judge } from './judge.js';
-import type { Anomaly, Letter, QueueHistory, Sent, Trouble, Worked } from './judge.js';
+import type { Anomaly, Interruption, Letter, QueueHistory, Sent, Trouble, Worked } from './judge.js';
 import { QUEUE_OPTIONS } from './options.js';
 import { readAll } from './read-all.js';
 import { Reminders } from './reminders.js';
@@ -66,6 +66,8 @@ const EMPTY_MS = 180_000;
 const MOST_WAITING = 2_000;
 const CALM_MS = 60_000;
 const SHOWN = 20;
+/** The number of unacknowledged records that a worker holds, in every language. */
+const WORKER_CONCURRENCY = 10;
 
 export async function run(options: RunOptions): Promise<number> {
   const problems: string[] = [];
@@ -98,6 +100,7 @@ class Run {
   readonly #worked: Worked[] = [];
   readonly #letters: Letter[] = [];
   readonly #troubles: Trouble[] = [];
+  readonly #interruptions: Interruption[] = [];
   #failuresOf: QueueHistory['failuresOf'] = () => 0;
   #faults: ReadonlyMap<QueueFault, number> = new Map();
   #isSending = true;
@@ -157,8 +160,8 @@ class Run {
   judge(problems: readonly string[]): number {
     const [sent, worked, letters] = [this.#sent, this.#worked, this.#letters];
     const { deliveryCountLimit } = QUEUE_OPTIONS;
-    const [troubles, failuresOf] = [this.#troubles, this.#failuresOf];
-    const history = { sent, worked, letters, troubles, failuresOf, deliveryCountLimit };
+    const [troubles, interruptions, failuresOf] = [this.#troubles, this.#interruptions, this.#failuresOf];
+    const history = { sent, worked, letters, troubles, interruptions, failuresOf, deliveryCountLimit };
     const anomalies = [...judge(history), ...this.#reminded];
     console.log(`faults: ${told(this.#faults)}`);
     console.log(`workers: ${this.crew.workers.map(({ name, lives }) => `${name} (${lives} processes)`).join(', ')}`);
@@ -253,7 +256,17 @@ class Run {
     const { process } = worker;
     worker.isHindered = true;
     worker.signal(kind === 'kill-worker' ? 'SIGKILL' : 'SIGSTOP');
+    const startMs = performance.now();
     const undo = (): Promise<void> => {
+      const lockMs = QUEUE_OPTIONS.recordLockDurationMs;
+      // A paused worker is sent further records each time its locks expire, and processes them when it resumes.
+      const pausedMs = kind === 'pause-worker' ? performance.now() - startMs : 0;
+      this.#interruptions.push({
+        worker: worker.name,
+        fromMs: startMs - lockMs,
+        untilMs: startMs + pausedMs + lockMs,
+        maxRecords: WORKER_CONCURRENCY * (1 + Math.ceil(pausedMs / lockMs)),
+      });
       if (kind === 'pause-worker') process?.kill('SIGCONT');
       if (worker.process === process && kind === 'pause-worker') worker.isHindered = false;
       return Promise.resolve();
