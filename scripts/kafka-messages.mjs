@@ -73,9 +73,14 @@ function fieldsOf(message, versions) {
       const inner = field.fields ?? structs.get(item);
       const [nullable, nullableTo] = rangeOf(field.nullableVersions);
       const isNullable = nullable <= own[1] && nullableTo >= own[0];
-      if (isNullable && nullableTo < own[1]) throw new Error(`${message.name}.${field.name}: null until`);
+      if (isNullable && nullableTo < own[1])
+        throw new Error(
+          `${message.name}.${field.name}: fields that stop being nullable in a later version are not supported`,
+        );
       if (field.taggedVersions !== undefined && field.taggedVersions !== field.versions) {
-        throw new Error(`${message.name}.${field.name}: a tagged field in some versions only`);
+        throw new Error(
+          `${message.name}.${field.name}: fields that are tagged in only some of their versions are not supported`,
+        );
       }
       const facts = {
         from: from > oldest ? from : undefined,
@@ -150,7 +155,7 @@ function write(jar) {
     ...served.flatMap(inTable),
     '];',
     '',
-    '/** By which messages are told apart. */',
+    '/** The API key of each message. */',
     'export const KEYS = {',
     ...served.map(({ name, key }) => `  ${nameOf(name)}: ${key},`),
     '} as const;',
@@ -158,7 +163,7 @@ function write(jar) {
   const form = (kind) =>
     served.map((one) => `export interface ${one.name}${kind} {\n${one[kind.toLowerCase()].map(declared).join('')}}\n`);
   const byKey = (kind) => [
-    `/** By their keys. */`,
+    '/** The message types by API key. */',
     `export interface ${kind}s {`,
     ...served.map(({ name, key }) => `  readonly ${key}: ${name}${kind};`),
     '}',
@@ -184,4 +189,4 @@ function save(name, lines) {
 
 const jar = process.argv[2] ?? path.join(MAVEN, VERSION, `kafka-clients-${VERSION}.jar`);
 if (fs.existsSync(jar)) write(jar);
-else console.log(`packages/kafka/src/messages stays as it is: there is no ${path.basename(jar)}`);
+else console.log(`Left packages/kafka/src/messages unchanged: ${path.basename(jar)} was not found`);

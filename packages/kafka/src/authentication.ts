@@ -113,7 +113,10 @@ export class KafkaAuthentication {
       this.#admitted = this.#open({ identity: undefined, principal: this.#unproved }, clientId);
     }
     if (this.hasEnded || this.parts.clock.monotonic() > this.#loginEndsAt) {
-      throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'the login of this connection has ended');
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        'The SASL session of this connection has expired. Reconnect and authenticate again.',
+      );
     }
     return this.#admitted;
   }
@@ -139,7 +142,10 @@ export class KafkaAuthentication {
 
   async #exchanged(token: Buffer, clientId: string): Promise<Given<Responses[typeof KEYS.saslAuthenticate]>> {
     if (this.#exchange === undefined) {
-      return { errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage: 'SaslHandshake comes first' };
+      return {
+        errorCode: ErrorCode.ILLEGAL_SASL_STATE,
+        errorMessage: 'A SaslHandshake request must precede SaslAuthenticate',
+      };
     }
     try {
       const { message, isDone, identity } = await this.#exchange.answer(token);
@@ -162,7 +168,10 @@ export class KafkaAuthentication {
     const principal = identity?.principal ?? ANONYMOUS_PRINCIPAL;
     this.#admitted ??= this.#open({ identity, principal }, clientId);
     if (this.#admitted.principal !== principal) {
-      throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'another user cannot log in over the same connection');
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        'Cannot re-authenticate as a different user on the same connection. Open a new connection.',
+      );
     }
     this.#exchange = undefined;
     this.#identity = identity;

@@ -28,7 +28,8 @@ export const describeCluster: Answer<typeof KEYS.describeCluster> = async (ports
 const NO_CONTROLLERS = {
   /** UNSUPPORTED_ENDPOINT_TYPE */
   code: 115,
-  message: 'controllers are not reached over this port: barnabas quorum tells of them',
+  message:
+    'Controller endpoints are not available on this listener. Use "barnabas quorum" to describe the controllers.',
 } as const;
 
 export const unregisterBroker: Answer<typeof KEYS.unregisterBroker> = async ({ channel }, { brokerId }) => {

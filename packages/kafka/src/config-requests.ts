@@ -200,7 +200,7 @@ export const TOPIC = 2;
 function typeOf(type: number): v1.ConfigResourceType {
   const known = TYPES.get(type);
   if (known !== undefined) return known;
-  throw new BarnabasError('INVALID_REQUEST', `settings of resources of type ${type} are not known here`);
+  throw new BarnabasError('INVALID_REQUEST', `Configuration of resource type ${type} is not supported`);
 }
 
 /** The configuration of a topic, broker or group. */
@@ -295,5 +295,5 @@ async function anyBroker(channel: AdministrationPorts['channel']): Promise<strin
   const { brokers } = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true }));
   const serving = brokers.find(({ fenced }) => !fenced);
   if (serving !== undefined) return String(serving.id);
-  throw new BarnabasError('BROKER_NOT_AVAILABLE', 'no broker serves now: wait and retry');
+  throw new BarnabasError('BROKER_NOT_AVAILABLE', 'No broker is available. Retry later.');
 }

@@ -48,7 +48,11 @@ export class ConsumerMembers {
     const id = `${asked.groupId}\n${memberId}`;
     const appliedVersion = this.#told.get(id) ?? 0;
     try {
-      if (memberId === '') throw new BarnabasError('INVALID_REQUEST', 'a member of this protocol chooses its own id');
+      if (memberId === '')
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'The member ID is empty. With this group protocol, the client must generate its own member ID.',
+        );
       const request = { ...asked, owned: owned && { ...owned, appliedVersion } };
       const groups = ports.channel.client(v1.GroupServiceDefinition);
       const answer = await groups.consumerGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });

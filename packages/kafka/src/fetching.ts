@@ -184,7 +184,10 @@ export class Fetching {
     const { cluster, channel, ownChannel, open } = this.ports;
     const { asked, topic } = slot;
     if (this.#readers >= MAX_PARTITIONS) {
-      throw new BarnabasError('INVALID_REQUEST', `one connection may fetch at most ${MAX_PARTITIONS} partitions`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `Cannot fetch more than ${MAX_PARTITIONS} partitions on one connection`,
+      );
     }
     const share = Math.floor(TOTAL_BYTES / (open.count + 1));
     const windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(MAX_WINDOW_BYTES, share));

@@ -85,7 +85,7 @@ async function describedGroups(channel: Channel, groupIds: string[]): Promise<re
   return groups.map((group) => {
     if (group.protocolType !== OF_STREAMS) return group;
     const { groupId } = group;
-    const error = { code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message: `group ${groupId} is a streams group` };
+    const error = { code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message: `Group ${groupId} is a streams group` };
     return v1.DescribedGroup.create({ groupId, error: v1.Error.create(error) });
   });
 }
@@ -144,7 +144,7 @@ export const describeConsumerGroups: Answer<typeof KEYS.consumerGroupDescribe> =
     groups: found.map(({ groupId, protocolType, state, epoch, targetEpoch, assignor, members, error }) => {
       if (error !== undefined) return { groupId, ...told(error) };
       if (protocolType !== '') {
-        const message = `the members of group ${groupId} assign: it is of the classic protocol`;
+        const message = `Group ${groupId} uses the classic protocol, in which the members assign the partitions`;
         return { groupId, ...told({ code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message }) };
       }
       return {

@@ -70,7 +70,7 @@ test('it joins again, and has its partitions at once', async () => {
   expect(next.has('readers', memberId)).toBe(true);
   const stranger = next.get('readers', memberId, generation);
   await expect(next.heartbeat(groups, stranger)).rejects.toMatchObject(again);
-  expect(() => next.assignmentOf(stranger)).toThrow('join again');
+  expect(() => next.assignmentOf(stranger)).toThrow('Rejoin');
   // What it has read until now counts.
   const member = { groupId: 'readers', memberId, generation, instanceId: '' };
   expect(committerOf(next, member)).toMatchObject({ memberId, memberEpoch: 5, incarnation: 1 });

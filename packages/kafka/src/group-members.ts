@@ -140,7 +140,7 @@ export class GroupMembers {
     if (member.isElsewhere) throw joinAgain();
     member.next = (await this.#beat(groups, member, {})) ?? member.next;
     if (member.next !== undefined)
-      throw new BarnabasError('REBALANCE_IN_PROGRESS', 'there is another assignment: join again');
+      throw new BarnabasError('REBALANCE_IN_PROGRESS', 'The assignment has changed. Rejoin the group.');
   }
 
   async leave(groups: Groups, member: GroupMember): Promise<void> {
@@ -159,13 +159,13 @@ export class GroupMembers {
     const member = this.#members.get(idOf({ groupId, memberId }));
     if (member === undefined) {
       const [whole, , incarnation = FIRST_INCARNATION] = MEMBER_ID.exec(memberId) ?? [];
-      if (whole === undefined) throw new BarnabasError('UNKNOWN_MEMBER_ID', `${memberId} is no member`);
+      if (whole === undefined) throw new BarnabasError('UNKNOWN_MEMBER_ID', `${memberId} is not a member of the group`);
       return { ...memberOf(groupId, memberId, Number(incarnation), generation), isElsewhere: true };
     }
     if (generation !== undefined && generation !== member.generation) {
       throw new BarnabasError(
         'ILLEGAL_GENERATION',
-        `the member is at generation ${member.generation}, not ${generation}`,
+        `Generation ${generation} does not match the member's current generation ${member.generation}`,
       );
     }
     return member;
@@ -264,7 +264,7 @@ async function isToGetSome(groups: Groups, member: GroupMember): Promise<boolean
 export const isClassicMember = (memberId: string): boolean => MEMBER_ID.test(memberId);
 
 function joinAgain(): BarnabasError {
-  return new BarnabasError('REBALANCE_IN_PROGRESS', 'the member has joined through another gateway: join again');
+  return new BarnabasError('REBALANCE_IN_PROGRESS', 'The member has joined through another gateway. Rejoin the group.');
 }
 
 /** The member's id at the coordinator. */

@@ -163,7 +163,7 @@ function subscriptionOf(protocol: string, metadata: Buffer): Subscription {
   } catch (cause) {
     throw new BarnabasError(
       'INCONSISTENT_GROUP_PROTOCOL',
-      `The metadata of protocol "${protocol}" is not a consumer's subscription. Use another protocol type than "consumer".`,
+      `The metadata of protocol "${protocol}" is not a valid consumer subscription. Use a protocol type other than "consumer".`,
       undefined,
       { cause },
     );

@@ -95,7 +95,7 @@ export class KafkaConnection {
     if (key === API.apiVersions.key) return this.#apiVersions(header, reader, writer);
     const known = SERVED.get(key);
     if (known === undefined || version > known.version || version < (known.oldest ?? known.version)) {
-      throw new BarnabasError('UNSUPPORTED_VERSION', `request ${key} in version ${version} is not taken`);
+      throw new BarnabasError('UNSUPPORTED_VERSION', `Version ${version} of API key ${key} is not supported`);
     }
     if (version >= (known.flexible ?? Infinity)) {
       // The tagged fields of the headers.
@@ -156,7 +156,7 @@ export class KafkaConnection {
         return writeResponse(KEYS.fetch, header.version, writer, answer);
       }
       default:
-        throw new BarnabasError('UNSUPPORTED_VERSION', `request ${header.key} is not taken`);
+        throw new BarnabasError('UNSUPPORTED_VERSION', `API key ${header.key} is not supported`);
     }
   }
 

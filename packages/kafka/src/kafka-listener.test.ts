@@ -217,8 +217,8 @@ test('a login is renewed in its time, by the same user', async () => {
 test.each([
   [false, '127.0.0.1', []],
   [true, '127.0.0.1', []],
-  [false, '0.0.0.0', ['told the address']],
-  [true, '0.0.0.0', ['may do everything', 'told the address']],
+  [false, '0.0.0.0', ['local address']],
+  [true, '0.0.0.0', ['full access', 'local address']],
 ])('a port that is open to the network says so: %j at %s', async (isOpen, host, expected) => {
   // The port is taken: nothing is to be open to the network here.
   const taken = createServer().listen(0, '127.0.0.1');

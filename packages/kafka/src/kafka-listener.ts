@@ -104,16 +104,20 @@ export class KafkaListener {
     const { logger } = environment;
     const place = formatAddress(listener);
     if (access.isOpen && !isLoopback(listener.host)) {
-      logger.warn('Everyone who reaches kafka.listener may do everything', {
-        action: 'let it ask for logins, as SASL_SSL://host:port does, or keep the port within a network that you trust',
+      logger.warn('kafka.listener does not require authentication: anyone who can reach it has full access', {
+        action:
+          'Require authentication, for example with SASL_SSL://host:port, or restrict the port to a trusted network',
         listener: place,
       });
     }
     if (advertised === undefined && isWildcard(listener.host)) {
-      logger.warn('Kafka clients are told the address at which they come in: behind a proxy or NAT it leads nowhere', {
-        action: 'set kafka.advertised.listener',
-        listener: place,
-      });
+      logger.warn(
+        'Advertising to each Kafka client the local address of its connection, which is unreachable from behind a proxy or NAT',
+        {
+          action: 'Set kafka.advertised.listener',
+          listener: place,
+        },
+      );
     }
     this.#port = await this.#server.listen(listener.host, listener.port);
   }
@@ -194,7 +198,7 @@ export class KafkaListener {
     });
     const fail = (error: unknown) => {
       const known = toBarnabasError(error);
-      if (!socket.destroyed) logger.info('Closed the connection of a Kafka client', { address, error: known });
+      if (!socket.destroyed) logger.info('Closed a Kafka client connection', { address, error: known });
       socket.destroy();
     };
     const frames = new Frames();
@@ -206,7 +210,10 @@ export class KafkaListener {
       const leastBytes = authentication.takesTokens ? 0 : LEAST_REQUEST_BYTES;
       const maxBytes = authentication.isKnown ? maxRequestBytes : FIRST_REQUEST_BYTES;
       if (length !== undefined && (length < leastBytes || length > maxBytes)) {
-        throw new BarnabasError('INVALID_REQUEST', `a request of ${length} bytes: at most ${maxBytes} are taken`);
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          `Invalid request size of ${length} bytes; the maximum is ${maxBytes} bytes`,
+        );
       }
       const frame = frames.peek();
       if (frame === undefined || underWay === 0) return frame;
@@ -232,7 +239,7 @@ export class KafkaListener {
             await once(socket, 'drain');
           }
           if (authentication.hasFailed) {
-            logger.info('A Kafka client could not log in', { address });
+            logger.info('Failed to authenticate a Kafka client', { address });
             socket.end().setTimeout(REVIEW_MS);
           }
           take();

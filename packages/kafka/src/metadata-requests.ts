@@ -112,7 +112,7 @@ async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: nu
   // Every node forwards these requests (share-state-requests.ts).
   if (type === SHARE_STATE) return cluster.own;
   if (type !== GROUPS && type !== TRANSACTIONS) {
-    throw new BarnabasError('INVALID_REQUEST', `there is no coordinator of type ${type}`);
+    throw new BarnabasError('INVALID_REQUEST', `Coordinator type ${type} is not supported`);
   }
   // Gateways forward requests to the coordinators.
   if (!cluster.hasBrokers) {
@@ -136,5 +136,5 @@ async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: nu
 
 function placed(node: KafkaNode | undefined): KafkaNode {
   if (node !== undefined) return node;
-  throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'the partition of the coordinator has no leader now: ask again');
+  throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', "The coordinator's partition has no leader. Retry the request.");
 }

@@ -115,7 +115,7 @@ export class MovedProducers {
     if (first === undefined) return;
     throw new BarnabasError(
       'OUT_OF_ORDER_SEQUENCE_NUMBER',
-      `partition ${first.partition} of ${first.topic} has moved in the midst of the transaction: abort it, and write it again`,
+      `Partition ${first.partition} of topic ${first.topic} moved during the transaction. Abort the transaction and retry it.`,
     );
   }
 }
@@ -148,7 +148,7 @@ async function writtenOf(
 function isFinal(error: v1.Error | undefined): boolean {
   if (error === undefined) return false;
   if (!errorFromProto(error).retriable) return true;
-  throw new BarnabasError('REQUEST_TIMED_OUT', `nothing is written, send it again: ${error.message}`);
+  throw new BarnabasError('REQUEST_TIMED_OUT', `No records were written; retry the request. Cause: ${error.message}`);
 }
 
 /** These versions identify topics by name. An invalid batch is rejected later, for its partition only. */

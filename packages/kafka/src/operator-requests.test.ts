@@ -155,7 +155,7 @@ test('a topic with a gap in its partitions, or a null for a setting, is refused'
   expect((await ask(KEYS.createTopics, { topics })).topics).toMatchObject([
     {
       errorCode: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-      errorMessage: expect.stringContaining('partition 1') as string,
+      errorMessage: expect.stringContaining('Partition 1') as string,
     },
     { errorCode: v1.ErrorCode.INVALID_CONFIG },
   ]);

@@ -168,5 +168,8 @@ function divided(
 }
 
 function gone(): BarnabasError {
-  return new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'the partition is read no more: ask again');
+  return new BarnabasError(
+    'NOT_LEADER_OR_FOLLOWER',
+    'The fetch stream for this partition has closed. Retry the request.',
+  );
 }

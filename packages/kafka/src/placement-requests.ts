@@ -63,7 +63,10 @@ export const alterPartitionReassignments: Answer<typeof KEYS.alterPartitionReass
 };
 
 /** Over gRPC an empty list cancels a reassignment, for which Kafka's clients send null. */
-const NO_REPLICAS = { code: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT, message: 'name one replica at least' };
+const NO_REPLICAS = {
+  code: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+  message: 'The assignment must contain at least one replica',
+};
 
 export const listPartitionReassignments: Answer<typeof KEYS.listPartitionReassignments> = async (
   { channel },

@@ -50,7 +50,7 @@ const ACKS: ReadonlyMap<number, v1.Acks> = new Map([
   [-1, v1.Acks.ALL],
 ]);
 const NO_RECORDS = Buffer.alloc(0);
-const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'the leader gave no result');
+const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader returned no result');
 
 export class Producing {
   readonly #lines = new Map<Channel, ProduceLine>();
@@ -175,9 +175,9 @@ export class Producing {
 
 /** Detects input that a gRPC request cannot express, or that would cause the whole request to be rejected. */
 function faultOf({ records }: Part, acks: number): BarnabasError | undefined {
-  if (!ACKS.has(acks)) return new BarnabasError('INVALID_REQUIRED_ACKS', `acks is 0, 1 or -1 (all), not ${acks}`);
+  if (!ACKS.has(acks)) return new BarnabasError('INVALID_REQUIRED_ACKS', `acks must be 0, 1 or -1 (all), not ${acks}`);
   return records.length === 0
-    ? new BarnabasError('INVALID_RECORD', 'a partition of the request has no batch')
+    ? new BarnabasError('INVALID_RECORD', 'The request contains no record batch for this partition')
     : undefined;
 }
 
@@ -232,7 +232,7 @@ class ProduceLine {
       },
       onClose: (error) => {
         this.#stream = undefined;
-        const lost = toBarnabasError(error ?? new BarnabasError('NETWORK_EXCEPTION', 'the stream has ended'));
+        const lost = toBarnabasError(error ?? new BarnabasError('NETWORK_EXCEPTION', 'The produce stream has closed'));
         for (const resolve of this.#waiting.values()) resolve(lost);
         this.#waiting.clear();
       },

@@ -57,12 +57,15 @@ export const removeVoter: Answer<typeof KEYS.removeRaftVoter> = async ({ channel
 /** A controller is known only while it is a voter or follows the quorum, so there is no registration to remove. */
 export const unregisterController: Answer<typeof KEYS.unregisterController> = async (ports, { controllerId }) => {
   if (!ports.permits({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
-    return told({ code: v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED, message: 'this needs ALTER on the cluster' });
+    return told({
+      code: v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+      message: 'This operation requires the ALTER permission on the cluster',
+    });
   }
   const quorum = await ports.channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
   if ('code' in quorum) return told(quorum);
   if (!quorum.voters.some(({ id }) => id === controllerId)) return DONE;
-  const message = `controller ${controllerId} is a voter: remove it from the quorum first`;
+  const message = `Controller ${controllerId} is a voter. Remove it from the quorum first.`;
   return told({ code: v1.ErrorCode.INVALID_REQUEST, message });
 };
 
@@ -75,7 +78,10 @@ async function changed(
   try {
     const own = clusterId === null ? null : (await admin.describeQuorum({})).clusterId;
     if (clusterId !== own) {
-      return told({ code: INCONSISTENT_CLUSTER_ID, message: `this is cluster ${own}, not ${clusterId}` });
+      return told({
+        code: INCONSISTENT_CLUSTER_ID,
+        message: `Cluster ID ${clusterId} in the request does not match this cluster's ID ${own}`,
+      });
     }
     await change();
     return DONE;

@@ -56,7 +56,10 @@ export interface KafkaBrokers {
 }
 
 export const unknownId = (topicId: string): BarnabasError =>
-  new BarnabasError('UNKNOWN_TOPIC_ID', `there is no topic with the id ${topicId}: it was deleted, perhaps made anew`);
+  new BarnabasError(
+    'UNKNOWN_TOPIC_ID',
+    `No topic has the ID ${topicId}. The topic was deleted and may have been recreated with a new ID.`,
+  );
 
 /** The node id of a gateway that knows no other. */
 const NODE_ID = 1;

@@ -64,7 +64,10 @@ export async function alterShareSettings(
     if (known.field !== 'autoOffsetReset') {
       config = { ...config, [known.field]: isSet ? valueOf(key, known, value) : nothing[known.field] };
     } else if (isSet && !isShareReset(value)) {
-      throw new BarnabasError('INVALID_CONFIG', `${key} is earliest, latest or by_duration:PnDTnHnMnS, not ${value}`);
+      throw new BarnabasError(
+        'INVALID_CONFIG',
+        `${key} must be earliest, latest or by_duration:PnDTnHnMnS, not ${value}`,
+      );
     } else {
       const { autoOffsetReset, autoOffsetResetDurationMs } = isSet ? shareResetToProto(value as ShareReset) : nothing;
       config = { ...config, autoOffsetReset, autoOffsetResetDurationMs };
@@ -79,7 +82,7 @@ function valueOf(key: string, { isText, names }: ShareKey, value: string): strin
   if (isText === true) return value;
   const number = names === undefined ? Number(value) : names.indexOf(value) + 1;
   if (Number.isInteger(number) && value !== '' && (names === undefined || number > 0)) return number;
-  throw new BarnabasError('INVALID_CONFIG', `${key} is ${names?.join(' or ') ?? 'a whole number'}, not ${value}`);
+  throw new BarnabasError('INVALID_CONFIG', `${key} must be ${names?.join(' or ') ?? 'an integer'}, not ${value}`);
 }
 
 async function described(channel: Channel, groupId: string): Promise<v1.DescribedShareGroup | undefined> {

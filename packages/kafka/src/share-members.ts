@@ -66,8 +66,12 @@ export class ShareMembers {
     const { groupId, memberId, memberEpoch: epoch, subscribedTopicNames } = request;
     const member = { memberId, heartbeatIntervalMs: this.pace.heartbeatIntervalMs };
     try {
-      if (groupId === '') throw new BarnabasError('INVALID_GROUP_ID', 'name the share group');
-      if (memberId === '') throw new BarnabasError('INVALID_REQUEST', 'a member of a share group chooses its own id');
+      if (groupId === '') throw new BarnabasError('INVALID_GROUP_ID', 'The share group ID must not be empty');
+      if (memberId === '')
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'The member ID is empty. A share group member must generate its own ID.',
+        );
       if (epoch === LEAVING) {
         this.#members.delete(idOf(groupId, memberId));
         return { ...member, memberEpoch: LEAVING };
@@ -100,16 +104,17 @@ export class ShareMembers {
       if (now - seenAtMs > this.pace.sessionTimeoutMs) this.#members.delete(other);
     }
     if (epoch === JOINING) {
-      if (topics === null) throw new BarnabasError('INVALID_REQUEST', 'to join, name topics');
+      if (topics === null)
+        throw new BarnabasError('INVALID_REQUEST', 'A request to join a share group must list the subscribed topics');
       this.#members.set(id, { epoch: JOINING, topics, assignment: '', failure: undefined, seenAtMs: now });
     }
     const member = this.#members.get(id);
-    if (member === undefined) throw new BarnabasError('UNKNOWN_MEMBER_ID', 'the member is not known here: join again');
+    if (member === undefined) throw new BarnabasError('UNKNOWN_MEMBER_ID', 'Unknown member ID. Rejoin the group.');
     // The response with the latest epoch may have been lost.
     if (epoch !== member.epoch && epoch !== member.epoch - 1) {
       throw new BarnabasError(
         'FENCED_MEMBER_EPOCH',
-        `the member is at epoch ${member.epoch}, not ${epoch}: join again`,
+        `Member epoch ${epoch} does not match the current epoch ${member.epoch}. Rejoin the group.`,
       );
     }
     if (member.failure !== undefined) throw member.failure;

@@ -35,12 +35,12 @@ export function acknowledgedIn(topics: Topics): AcknowledgedPartition[] {
       if (count < 1 || left < 0 || (types.length !== 1 && types.length !== count)) {
         throw new BarnabasError(
           'INVALID_REQUEST',
-          `a request acknowledges at most ${MAX_OFFSETS} records, with one type for all of a batch or one for each`,
+          `A request can acknowledge at most ${MAX_OFFSETS} records, and each batch must have either one acknowledgement type or one type per record`,
         );
       }
       for (let at = 0; at < count; at++) {
         const type = TYPES[types[types.length === 1 ? 0 : at] ?? -1];
-        if (type === undefined) throw new BarnabasError('INVALID_REQUEST', 'there is no such type of acknowledgement');
+        if (type === undefined) throw new BarnabasError('INVALID_REQUEST', 'Unknown acknowledgement type');
         const known = offsets.get(type);
         if (known === undefined) offsets.set(type, [firstOffset + at]);
         else known.push(firstOffset + at);

@@ -56,8 +56,11 @@ const SETTLE_MS = 15_000;
 const RETRY_MS = 200;
 const NO_FAILURE: Failure = { code: 0, message: null };
 /** Session errors that exist only for Kafka clients. */
-const SHARE_SESSION_NOT_FOUND = { code: 122, message: 'the session is not known here: begin another' };
-const INVALID_SHARE_SESSION_EPOCH = { code: 123, message: 'the session is at another epoch: begin another' };
+const SHARE_SESSION_NOT_FOUND = { code: 122, message: 'The share session was not found. Start a new session.' };
+const INVALID_SHARE_SESSION_EPOCH = {
+  code: 123,
+  message: 'The share session epoch does not match. Start a new session.',
+};
 
 export class ShareSessions {
   /** The sessions that this connection opened. Other connections may acknowledge in them. */
@@ -285,7 +288,10 @@ const wantedIn = ({ topics }: Session): v1.TopicPartitions[] =>
   Array.from(topics.values(), ({ name, partitions }) => ({ topic: name, partitions: [...partitions] }));
 
 function notHeld(): BarnabasError {
-  return new BarnabasError('INVALID_RECORD_STATE', 'records are not this consumer’s any more: others may have them');
+  return new BarnabasError(
+    'INVALID_RECORD_STATE',
+    'This consumer no longer holds the records. They may have been delivered to another consumer.',
+  );
 }
 
 const memberOf = ({ groupId, memberId }: SessionRequest) => ({ groupId: groupId ?? '', memberId: memberId ?? '' });

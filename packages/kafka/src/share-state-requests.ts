@@ -50,7 +50,10 @@ export const writeShareState: Answer<typeof KEYS.writeShareGroupState> = (ports,
   forEachPartition(ports, request, (state, asked, write) => {
     const startOffset = Math.max(state.startOffset, asked.startOffset);
     if (startOffset === NOT_BEGUN) {
-      throw new BarnabasError('INVALID_REQUEST', 'the group has not begun in this partition: give a start offset');
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'The share group has no state for this partition yet. Specify a start offset.',
+      );
     }
     return write({ ...state, startOffset, pages: withBatches(state.pages, checked(asked.stateBatches)) });
   });
@@ -65,7 +68,10 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
   let reading: Promise<v1.ShareGroupState> | undefined;
   const read = async (): Promise<v1.ShareGroupState> => {
     if (!permits({ operation: 'CLUSTER_ACTION', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
-      throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', 'the state of share groups needs CLUSTER_ACTION');
+      throw new BarnabasError(
+        'CLUSTER_AUTHORIZATION_FAILED',
+        'Access to share group state requires the CLUSTER_ACTION permission',
+      );
     }
     const { state, error } = await client.readShareGroupState({ groupId });
     if (error !== undefined && error.code !== v1.ErrorCode.GROUP_ID_NOT_FOUND) throw errorFromProto(error);
@@ -75,11 +81,12 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
     const group = await (reading ??= read());
     const { partition } = asked;
     const topic = cluster.metadata.topicName(topicId);
-    if (partition < 0) throw new BarnabasError('INVALID_REQUEST', `a partition is 0 or greater, not ${partition}`);
+    if (partition < 0)
+      throw new BarnabasError('INVALID_REQUEST', `The partition must be 0 or greater, not ${partition}`);
     if (topic === undefined || partition >= cluster.metadata.partitionsOf(topic)) {
       throw new BarnabasError(
         'UNKNOWN_TOPIC_OR_PARTITION',
-        `no topic with the id ${topicId} has a partition ${partition}`,
+        `Partition ${partition} of the topic with ID ${topicId} does not exist`,
       );
     }
     const known = group.partitions.find((one) => one.topicId === topicId && one.partition === partition);
@@ -107,7 +114,10 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
 function checked(batches: readonly ShareBatch[]): readonly ShareBatch[] {
   const isSound = ({ firstOffset, lastOffset }: ShareBatch): boolean => firstOffset >= 0 && firstOffset <= lastOffset;
   if (batches.every(isSound) && offsetsIn(batches) <= MAX_OFFSETS) return batches;
-  throw new BarnabasError('INVALID_REQUEST', `batches go upwards from 0, over at most ${MAX_OFFSETS} offsets in all`);
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    `Each state batch must have 0 <= first offset <= last offset, and the batches can cover at most ${MAX_OFFSETS} offsets in total`,
+  );
 }
 
 const offsetsIn = (batches: readonly ShareBatch[]): number =>

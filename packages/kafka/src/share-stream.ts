@@ -210,5 +210,5 @@ export class ShareStream {
 }
 
 function gone(): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', 'the consumer’s stream has ended: ask again');
+  return new BarnabasError('NETWORK_EXCEPTION', "The share consumer's stream has closed. Retry the request.");
 }

@@ -35,13 +35,13 @@ export async function releaseInstance(
   if (why === 'INVALID_REQUEST' && isKnown) {
     // A gateway without static member support let it join as another kind of member, so it starts over.
     await leave(groups, joining.groupId, joining.memberId, LEAVES);
-    throw new BarnabasError('UNKNOWN_MEMBER_ID', 'join as a new member');
+    throw new BarnabasError('UNKNOWN_MEMBER_ID', 'Unknown member ID. Rejoin the group as a new member.');
   }
   if (why !== 'UNRELEASED_INSTANCE_ID') throw failure;
   if (isKnown) {
     throw new BarnabasError(
       'FENCED_INSTANCE_ID',
-      `another member has taken over group.instance.id ${joining.instanceId}: stop this one`,
+      `Another member has taken over group.instance.id ${joining.instanceId}. Stop this consumer.`,
     );
   }
   const holder = await memberAt(groups, { ...joining, memberId: '' });

@@ -65,4 +65,7 @@ export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = a
 
 /** Responds like a Kafka broker without a description plugin (KIP-1331). Heartbeats never request a description. */
 export const updateTopologyDescription: Answer<typeof KEYS.streamsGroupTopologyDescriptionUpdate> = async () =>
-  told({ code: v1.ErrorCode.UNSUPPORTED_VERSION, message: 'brokers keep no descriptions of topologies: send none' });
+  told({
+    code: v1.ErrorCode.UNSUPPORTED_VERSION,
+    message: 'Brokers do not store topology descriptions. Do not send them.',
+  });

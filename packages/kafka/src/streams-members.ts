@@ -44,7 +44,11 @@ export class StreamsMembers {
     const { groupId, memberId, memberEpoch, activeTasks } = beat;
     const id = `${groupId}\n${memberId}`;
     try {
-      if (memberId === '') throw new BarnabasError('INVALID_REQUEST', 'a member of this protocol chooses its own id');
+      if (memberId === '')
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'The member ID is empty. With this group protocol, the client must generate its own member ID.',
+        );
       const request = toRequest(ports, beat, this.#told.get(id) ?? 0);
       const groups = ports.channel.client(v1.GroupServiceDefinition);
       const answer = await groups.streamsGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
@@ -120,7 +124,10 @@ function toTopology({ epoch, subtopologies }: NonNullable<Heartbeat['topology']>
     epoch,
     subtopologies: subtopologies.map(({ subtopologyId, sourceTopicRegex, copartitionGroups, ...topics }) => {
       if (sourceTopicRegex.length > 0) {
-        throw new BarnabasError('INVALID_REQUEST', 'streams groups read topics by their names: patterns are not taken');
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'Streams groups do not support source topic patterns. List the topics by name.',
+        );
       }
       const internal = (all: (typeof topics)['stateChangelogTopics']): v1.StreamsInternalTopic[] =>
         all.map(({ name, partitions, replicationFactor, topicConfigs }) => {

@@ -16,7 +16,8 @@ const { ErrorCode } = v1;
 /** When one node represents all brokers, their real ids differ from the one that clients see. */
 export const BY_HAND = {
   code: ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-  message: 'replicas are placed by barnabas topics and reassign',
+  message:
+    'Manual replica assignment is not supported on this listener. Use "barnabas topics" and "barnabas reassign" to place replicas.',
 };
 
 /** From these versions on clients know THROTTLING_QUOTA_EXCEEDED, and wait for the throttle time. */
@@ -43,13 +44,11 @@ function faultOf(
   const numbers = new Set(assignments.map(({ partitionIndex }) => partitionIndex));
   const missing = assignments.findIndex((_, number) => !numbers.has(number));
   if (missing >= 0) {
-    const message = `partition ${missing} has no replicas: number the partitions from 0, without gaps`;
+    const message = `Partition ${missing} has no replica assignment. Number the partitions consecutively from 0.`;
     return { code: ErrorCode.INVALID_REPLICA_ASSIGNMENT, message };
   }
   const empty = configs.find(({ value }) => value === null);
-  return (
-    empty && { code: ErrorCode.INVALID_CONFIG, message: `${empty.name} is null: give it a value, or leave it out` }
-  );
+  return empty && { code: ErrorCode.INVALID_CONFIG, message: `${empty.name} is null. Give it a value or omit it.` };
 }
 
 export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { topics, timeoutMs, validateOnly }) => {
@@ -121,7 +120,7 @@ export const deleteTopics: Answer<typeof KEYS.deleteTopics> = async (
             throttleTimeMs: 0,
           }));
   const byName = new Map(deleted.results.map((result) => [result.name, result]));
-  const missing = 'code' in names ? names : { code: ErrorCode.UNKNOWN_TOPIC_ID, message: 'no topic has this id' };
+  const missing = 'code' in names ? names : { code: ErrorCode.UNKNOWN_TOPIC_ID, message: 'No topic has this ID' };
   return {
     throttleTimeMs: deleted.throttleTimeMs,
     responses: found.map(({ name, topicId }) => {

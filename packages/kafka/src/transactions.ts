@@ -162,7 +162,7 @@ export class KafkaTransactions {
     const { producerId: clientId, producerEpoch: clientEpoch, baseSequence } = readBatchHeader(batch);
     const producer = this.get(transactionalId, clientId, clientEpoch);
     if (connection < producer.connection)
-      throw new BarnabasError('PRODUCER_FENCED', 'the producer has connected again');
+      throw new BarnabasError('PRODUCER_FENCED', 'The producer has reconnected on a newer connection');
     producer.connection = connection;
     const { producerId, epoch: producerEpoch } = producer;
     // Every client starts its first transaction at sequence 0, whichever node received that batch.
@@ -186,7 +186,7 @@ export class KafkaTransactions {
     if (!learns && producer.hasCommitted === !commit && (await isIdle(transactions, transactionalId, producer))) {
       // The client missed the response. Ending the next, empty transaction would report the wrong outcome for this one.
       const outcome = commit ? 'aborted' : 'committed';
-      throw new BarnabasError('INVALID_TXN_STATE', `the transaction of ${transactionalId} is ${outcome} already`);
+      throw new BarnabasError('INVALID_TXN_STATE', `The transaction of ${transactionalId} is already ${outcome}`);
     }
     const ended = await transactions.endTransaction({ transactionalId, producerId, producerEpoch, commit });
     if (ended.error !== undefined) {
@@ -248,10 +248,14 @@ function keep(producers: Map<string, Producer>, key: string, producer: Producer)
 }
 
 function replaced(transactionalId: string, hasItsId: boolean): BarnabasError {
-  if (hasItsId) return new BarnabasError('PRODUCER_FENCED', `another producer has begun as ${transactionalId}`);
+  if (hasItsId)
+    return new BarnabasError(
+      'PRODUCER_FENCED',
+      `Another producer has started with transactional ID ${transactionalId}`,
+    );
   return new BarnabasError(
     'INVALID_PRODUCER_ID_MAPPING',
-    `another producer has begun as ${transactionalId}, or none has: begin with InitProducerId`,
+    `Transactional ID ${transactionalId} belongs to another producer or is not initialized. Send InitProducerId first.`,
   );
 }
 

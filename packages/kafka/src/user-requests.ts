@@ -9,8 +9,8 @@ import type { KEYS } from './messages/table.js';
 /** Indexed by Kafka's mechanism codes. */
 const MECHANISMS: readonly (string | undefined)[] = [undefined, 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
 /** Kafka's error for a user without credentials. Over gRPC, such a user does not exist. */
-const RESOURCE_NOT_FOUND = { code: 91, message: 'the user has no password here' } as const;
-const UNSUPPORTED_SASL_MECHANISM = { code: 33, message: 'there is no such mechanism' } as const;
+const RESOURCE_NOT_FOUND = { code: 91, message: 'The user has no such SCRAM credential' } as const;
+const UNSUPPORTED_SASL_MECHANISM = { code: 33, message: 'Unknown SCRAM mechanism' } as const;
 const { SET, DELETE } = v1.AlterConfigOpType;
 
 export const describeUserScramCredentials: Answer<typeof KEYS.describeUserScramCredentials> = async (

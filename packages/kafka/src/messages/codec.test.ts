@@ -99,10 +99,10 @@ test('records are not copied', () => {
 });
 
 test('null where none may be, versions that are not served, and integers above 2^53 are refused', () => {
-  expect(() => readRequest(3, 0, new KafkaReader(Buffer.from('ffffffff', 'hex')))).toThrow(/topics may not be null/);
-  expect(() => readRequest(3, 14, new KafkaReader(Buffer.alloc(4)))).toThrow(/Metadata has no version 14/);
+  expect(() => readRequest(3, 0, new KafkaReader(Buffer.from('ffffffff', 'hex')))).toThrow(/topics must not be null/);
+  expect(() => readRequest(3, 14, new KafkaReader(Buffer.alloc(4)))).toThrow(/Metadata version 14 is not supported/);
   const renewal = Buffer.from('00000000' + '7ffffffffffff000', 'hex');
-  expect(() => readRequest(39, 1, new KafkaReader(renewal))).toThrow(/more than this cluster counts to/);
+  expect(() => readRequest(39, 1, new KafkaReader(renewal))).toThrow(/out of range/);
 });
 
 /** How many values there are in it. */

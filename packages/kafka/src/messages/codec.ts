@@ -102,6 +102,9 @@ function writing(side: Side, key: number, version: number): Write {
 function served(key: number, version: number): MessageFacts {
   const facts = BY_KEY.get(key);
   if (facts !== undefined && version >= facts.versions[0] && version <= facts.versions[1]) return facts;
-  const text = facts === undefined ? `request ${key} is not known` : `${facts.name} has no version ${version} here`;
-  throw new BarnabasError('UNSUPPORTED_VERSION', `${text}: a client learns from ApiVersions what there is`);
+  const text = facts === undefined ? `Unknown API key ${key}` : `${facts.name} version ${version} is not supported`;
+  throw new BarnabasError(
+    'UNSUPPORTED_VERSION',
+    `${text}. Send an ApiVersions request to list the supported versions.`,
+  );
 }

@@ -20,7 +20,10 @@ const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' |
     const value = reader.int64();
     if (Number.isSafeInteger(value)) return value;
     if (value === TWO_TO_63) return Number.MAX_SAFE_INTEGER;
-    throw new BarnabasError('INVALID_REQUEST', `${value} is more than this cluster counts to: it ends at 2^53`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `The integer ${value} is out of range; this cluster supports values up to 2^53`,
+    );
   },
   float64: (reader) => reader.float64(),
   uuid: (reader) => reader.uuid(),
@@ -53,7 +56,7 @@ function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: Fi
   const lengthOf = lengths(item === type && item === 'string', form);
   const absent = (): null => {
     if (isNullable) return null;
-    throw new BarnabasError('INVALID_REQUEST', `${name} may not be null in version ${form.version} of this message`);
+    throw new BarnabasError('INVALID_REQUEST', `${name} must not be null in version ${form.version} of this message`);
   };
   if (item !== type) {
     const read = item === 'struct' ? readerOf(fields, form) : fieldReader([name, item], form);

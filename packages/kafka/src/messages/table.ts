@@ -2007,7 +2007,7 @@ export const MESSAGES: readonly MessageFacts[] = [
   ] },
 ];
 
-/** By which messages are told apart. */
+/** The API key of each message. */
 export const KEYS = {
   produce: 0,
   fetch: 1,

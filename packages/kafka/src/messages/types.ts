@@ -1965,7 +1965,7 @@ export interface UnregisterControllerResponse {
   readonly errorMessage: string | null;
 }
 
-/** By their keys. */
+/** The message types by API key. */
 export interface Requests {
   readonly 0: ProduceRequest;
   readonly 1: FetchRequest;
@@ -2048,7 +2048,7 @@ export interface Requests {
   readonly 94: UnregisterControllerRequest;
 }
 
-/** By their keys. */
+/** The message types by API key. */
 export interface Responses {
   readonly 0: ProduceResponse;
   readonly 1: FetchResponse;
