@@ -145,10 +145,7 @@ export class AccessControl {
       this.#check(caller, granted, method);
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
-      throw new BarnabasError(
-        'NETWORK_EXCEPTION',
-        `access rules have changed, open the stream again: ${error.message}`,
-      );
+      throw new BarnabasError('NETWORK_EXCEPTION', `ACLs have changed; reopen the stream: ${error.message}`);
     }
   }
 
@@ -161,7 +158,7 @@ export class AccessControl {
       const { operation, resourceType, resourceName } = access;
       throw new BarnabasError(
         REFUSALS[resourceType],
-        `${caller.principal} may not ${operation} ${resourceType} ${resourceName}: an administrator can allow it with "barnabas acls add"`,
+        `${caller.principal} is not authorized to ${operation} ${resourceType} ${resourceName}. An administrator can grant access with "barnabas acls add".`,
       );
     }
     return needs;
@@ -209,7 +206,7 @@ export class AccessControl {
     if (this.#may(caller, { operation: 'CREATE', resourceType: 'TOPIC', resourceName: topic })) return undefined;
     return new BarnabasError(
       'UNKNOWN_TOPIC_OR_PARTITION',
-      `topic ${topic} does not exist, and ${caller.principal} may not create it`,
+      `Topic ${topic} does not exist, and ${caller.principal} is not authorized to create it`,
     );
   }
 
@@ -248,10 +245,7 @@ export class AccessControl {
   #rules(): AccessRules {
     const image = this.options.image();
     if (image === undefined || image.clusterId === '') {
-      throw new BarnabasError(
-        'BROKER_NOT_AVAILABLE',
-        'this node has not loaded the access rules of its cluster yet: retry',
-      );
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', "This node has not loaded the cluster's ACLs yet. Retry.");
     }
     const entries = image.configs.acls.get('') ?? NO_RULES;
     const tenants = Tenants.of(image.configs);
@@ -270,7 +264,7 @@ export class AccessControl {
     if (this.#told.size >= MAX_REMEMBERED) this.#told.clear();
     this.#told.set(key, now);
     logger.warn(reportsOnly ? 'Access would be denied' : 'Access denied', {
-      action: 'nothing, or allow it with "barnabas acls add"',
+      action: 'none, or grant access with "barnabas acls add"',
       principal: caller.principal,
       address: caller.address,
       operation,
@@ -283,7 +277,10 @@ export class AccessControl {
 
 /** The error is the same whether or not the topic exists. */
 const hidden = (topic: string) =>
-  new BarnabasError('TOPIC_AUTHORIZATION_FAILED', `topic ${topic} is not there, or may not be seen`);
+  new BarnabasError(
+    'TOPIC_AUTHORIZATION_FAILED',
+    `Topic ${topic} does not exist, or the caller is not authorized to describe it`,
+  );
 
 const keyOf = ({ operation, resourceType, resourceName }: Access) => `${operation} ${resourceType} ${resourceName}`;
 
@@ -295,6 +292,6 @@ function accessOf({ operation, resourceType, resourceName }: v1.ExplainAccessReq
   if (isKnown) return { operation, resourceType, resourceName } as Access;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `an operation is one of ${OPERATIONS.slice(0, -1).join(', ')}, a resource type one of ${RESOURCE_TYPES.join(', ')}`,
+    `The operation must be one of ${OPERATIONS.slice(0, -1).join(', ')}, and the resource type one of ${RESOURCE_TYPES.join(', ')}`,
   );
 }

@@ -32,7 +32,7 @@ export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists
       if (seen.length > 0) return { ...rest, versions: seen };
       throw new BarnabasError(
         'TOPIC_AUTHORIZATION_FAILED',
-        'the caller may not DESCRIBE any topic with this schema: an administrator can allow it with "barnabas acls add"',
+        'The caller is not authorized to DESCRIBE any topic that uses this schema. An administrator can grant access with "barnabas acls add".',
       );
     }
     case 'describeTenants': {

@@ -62,12 +62,12 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
     const token = delegationTokenOf(source.image.configs.of({ type: 'user', name: id }));
     const { principal } = context.caller;
     if (token === undefined) {
-      throw new BarnabasError('DELEGATION_TOKEN_NOT_FOUND', `there is no delegation token ${JSON.stringify(id)}`);
+      throw new BarnabasError('DELEGATION_TOKEN_NOT_FOUND', `Delegation token ${JSON.stringify(id)} does not exist`);
     }
     if (!anyOwner && token.owner !== principal && !token.renewers.includes(principal)) {
       throw new BarnabasError(
         'DELEGATION_TOKEN_OWNER_MISMATCH',
-        `${principal} neither owns the delegation token ${id} nor may renew it`,
+        `${principal} is neither the owner nor a renewer of delegation token ${id}`,
       );
     }
     return token;
@@ -90,7 +90,7 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
       if (known.filter(([, one]) => one.owner === token.owner && one.expiresAt > now).length >= MAX_TOKENS_OF_OWNER) {
         throw new BarnabasError(
           'POLICY_VIOLATION',
-          `${token.owner} has ${MAX_TOKENS_OF_OWNER} delegation tokens already`,
+          `${token.owner} already has the maximum of ${MAX_TOKENS_OF_OWNER} delegation tokens`,
         );
       }
       const ended = known.filter(([, { expiresAt }]) => expiresAt <= now).slice(0, MAX_REMOVED);
@@ -108,7 +108,10 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
       const token = tokenOf(tokenId, context);
       const now = clock.now();
       if (token.expiresAt <= now) {
-        throw new BarnabasError('DELEGATION_TOKEN_EXPIRED', `the delegation token ${tokenId} has ended: make another`);
+        throw new BarnabasError(
+          'DELEGATION_TOKEN_EXPIRED',
+          `Delegation token ${tokenId} has expired. Create a new one.`,
+        );
       }
       const expiresAt = Math.min(token.maxTime, now + lifetime(renewPeriodMs, expiryTimeMs, token.maxTime - now));
       await alter([change(tokenId, [[DELEGATION_TOKEN, formatDelegationToken({ ...token, expiresAt })]])], context);
@@ -153,13 +156,16 @@ function assertMayAsk({ caller }: CallContext): void {
   if (caller.principal !== ANONYMOUS_PRINCIPAL && caller.isByToken !== true) return;
   throw new BarnabasError(
     'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED',
-    'delegation tokens are for callers that have logged in by a password, a ticket or a certificate of their own',
+    'Delegation token requests require a caller that authenticated with its own password, Kerberos ticket or certificate',
   );
 }
 
 function checkedPrincipal(text: string): string {
   if (/^User:[^\p{Cc}]{1,255}$/u.test(text)) return text;
-  throw new BarnabasError('INVALID_PRINCIPAL_TYPE', `${JSON.stringify(text)} is no principal as User:name`);
+  throw new BarnabasError(
+    'INVALID_PRINCIPAL_TYPE',
+    `${JSON.stringify(text)} is not a valid principal. Use the form User:name.`,
+  );
 }
 
 /** Returns the requested lifetime, capped at `most`. A value of 0 or less selects `usual`. */

@@ -37,7 +37,7 @@ export async function describeConfigs(
 ): Promise<v1.DescribeConfigsResponse> {
   assertLoaded(options.source.image);
   if (request.resources.length > MAX_RESOURCES) {
-    throw new BarnabasError('INVALID_REQUEST', `at most ${MAX_RESOURCES} resources can be described in one request`);
+    throw new BarnabasError('INVALID_REQUEST', `A request can describe at most ${MAX_RESOURCES} resources`);
   }
   const results = request.resources.map((resource) => describeOne(options, resource, request.keys, context));
   return { results: await Promise.all(results) };
@@ -82,7 +82,7 @@ function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.
       if (name === broker?.id) return { kind: 'here', describe: (keys) => describeBrokerConfig(image, keys, broker) };
       const other = /^\d+$/.test(name) ? image.brokers.get(Number(name)) : undefined;
       if (other !== undefined) return { kind: 'there', broker: other };
-      throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${JSON.stringify(name)}`);
+      throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `Broker ${JSON.stringify(name)} is not registered`);
     }
     case v1.ConfigResourceType.CLIENT_METRICS:
       return { kind: 'here', describe: (keys) => describeOwnConfig(image, { type: 'client-metrics', name }, keys) };
@@ -95,7 +95,7 @@ function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.
     default:
       throw new BarnabasError(
         'INVALID_REQUEST',
-        'the type of a configuration resource must be TOPIC, BROKER, GROUP or CLIENT_METRICS',
+        'The configuration resource type must be TOPIC, BROKER, GROUP or CLIENT_METRICS',
       );
   }
 }
@@ -105,6 +105,7 @@ async function ask(call: BrokerCall, request: v1.DescribeConfigsRequest): Promis
     client.describeConfigs(request, options),
   );
   const [result] = results;
-  if (result === undefined) throw new BarnabasError('UNKNOWN_SERVER_ERROR', `broker ${call.broker.id} sent no answer`);
+  if (result === undefined)
+    throw new BarnabasError('UNKNOWN_SERVER_ERROR', `Broker ${call.broker.id} returned no result`);
   return result;
 }

@@ -53,7 +53,7 @@ export async function describeMirrors(
   const known = [...image.configs.mirrors.keys()].sort();
   const missing = asked.find((name) => !known.includes(name));
   if (missing !== undefined) {
-    throw new BarnabasError('RESOURCE_NOT_FOUND', `there is no link ${JSON.stringify(missing)}`, { link: missing });
+    throw new BarnabasError('RESOURCE_NOT_FOUND', `Link ${JSON.stringify(missing)} does not exist`, { link: missing });
   }
   const names = asked.length === 0 ? known : known.filter((name) => asked.includes(name));
   const links = await Promise.all(names.map((name) => describeLink(options, image, name, context)));
@@ -82,7 +82,7 @@ async function statusOf(
 ): Promise<LinkStatus> {
   if (links !== undefined && (links.brokerId === coordinatorId || isForwarded(context))) return links.status(name);
   const broker = source.image.brokers.get(coordinatorId);
-  if (broker === undefined) return { sourceClusterId: '', problems: ['no broker serves that could look after it'] };
+  if (broker === undefined) return { sourceClusterId: '', problems: ['no broker is available to coordinate the link'] };
   try {
     const answer = await callBroker(
       { connector, broker, interBrokerListener, context },
@@ -95,7 +95,10 @@ async function statusOf(
   } catch (error) {
     if (error instanceof InvariantError) throw error;
     const why = toBarnabasError(error).message;
-    return { sourceClusterId: '', problems: [`its coordinator, broker ${coordinatorId}, does not answer: ${why}`] };
+    return {
+      sourceClusterId: '',
+      problems: [`the link's coordinator, broker ${coordinatorId}, did not respond: ${why}`],
+    };
   }
 }
 

@@ -45,7 +45,10 @@ export async function describeReplicas(
   const { image } = options.source;
   assertLoaded(image);
   if (request.topics.length > MAX_TOPICS) {
-    throw new BarnabasError('INVALID_REQUEST', `at most ${MAX_TOPICS} topics can be named: name none for all`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A request can list at most ${MAX_TOPICS} topics. Leave the list empty for all topics.`,
+    );
   }
   const asked = partitionsOf(image, request.topics);
   const here = isForwarded(context) ? asked.known : asked.known.filter(({ state }) => isOwn(options, state));
@@ -95,7 +98,9 @@ function isOwn({ replicas }: DescribeReplicasOptions, { leader }: PartitionImage
 function answerHere({ replicas }: DescribeReplicasOptions, asked: readonly Asked[]): v1.DescribeReplicasResult[] {
   if (asked.length === 0) return [];
   if (replicas !== undefined) return [...replicas.describe(byTopic(asked))];
-  return asked.map((one) => unanswered(one, new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'this node leads nothing')));
+  return asked.map((one) =>
+    unanswered(one, new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'This node is not the leader of any partition')),
+  );
 }
 
 function askLeaders(
@@ -121,7 +126,10 @@ async function askLeader(
 ): Promise<readonly v1.DescribeReplicasResult[]> {
   const broker = source.image.brokers.get(leader);
   if (leader === NO_LEADER || broker === undefined) {
-    const noLeader = new BarnabasError('LEADER_NOT_AVAILABLE', 'this partition has no leader: see which brokers run');
+    const noLeader = new BarnabasError(
+      'LEADER_NOT_AVAILABLE',
+      'The partition has no leader. Check which brokers are running.',
+    );
     return asked.map((one) => unanswered(one, noLeader));
   }
   try {
@@ -144,7 +152,7 @@ function completed(
 ): readonly v1.DescribeReplicasResult[] {
   const answered = new Set(results.map(({ topic, partition }) => `${partition}/${topic}`));
   const missing = asked.filter(({ topic, partition }) => !answered.has(`${partition}/${topic}`));
-  const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'the leader left this partition out of its answer');
+  const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader omitted this partition from its response');
   return [...results, ...missing.map((one) => unanswered(one, error))];
 }
 
@@ -177,7 +185,7 @@ function refusal(topic: string, partition: number, error: BarnabasError): v1.Des
 }
 
 function missingPartition(topic: string, partition: number): BarnabasError {
-  const text = `topic ${topic} has no partition ${partition}`;
+  const text = `Topic ${topic} has no partition ${partition}`;
   return new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text, { topic, partition });
 }
 

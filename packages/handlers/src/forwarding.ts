@@ -39,7 +39,10 @@ export async function callBroker<S extends ServiceDefinition, Res>(
 ): Promise<Res> {
   const endpoint = nodeEndpointOf(broker, interBrokerListener);
   if (isForwarded(context) || endpoint === undefined) {
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', `broker ${broker.id} is not where it was: retry`);
+    throw new BarnabasError(
+      'BROKER_NOT_AVAILABLE',
+      `Cannot forward the call to broker ${broker.id}, whose address has changed. Retry.`,
+    );
   }
   const timeoutMs = Math.min(DEFAULT_TIMEOUT_MS, context.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   const { signal, caller } = context;

@@ -36,7 +36,10 @@ export function historyService(options: HistoryOptions): ServiceRegistration {
     describeHistory: async (request, context) => {
       assertLoaded(source.image);
       if (request.names.length > MAX_NAMES) {
-        throw new BarnabasError('INVALID_REQUEST', `at most ${MAX_NAMES} names can be given: give none for all`);
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          `A request can list at most ${MAX_NAMES} names. Leave the list empty for all.`,
+        );
       }
       const ids = request.brokerIds.length > 0 ? new Set(request.brokerIds) : new Set(source.image.brokers.keys());
       const one = async (brokerId: number): Promise<v1.BrokerHistory> => {
@@ -61,7 +64,10 @@ async function ask(
 ): Promise<v1.BrokerHistory> {
   const broker = source.image.brokers.get(brokerId);
   if (broker === undefined) {
-    throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${brokerId}: see which are registered`);
+    throw new BarnabasError(
+      'BROKER_ID_NOT_REGISTERED',
+      `Broker ${brokerId} is not registered. Check the list of brokers.`,
+    );
   }
   const way = { connector, broker, interBrokerListener, context };
   const { brokers } = await callBroker(way, v1.HistoryServiceDefinition, (client, call) =>
@@ -69,7 +75,7 @@ async function ask(
   );
   const [answer] = brokers;
   if (answer === undefined) {
-    throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the broker has left itself out of its answer');
+    throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The broker omitted its own result from its response');
   }
   return answer;
 }

@@ -67,7 +67,7 @@ export async function alterReplicaLogDirs(
     const { topic, partition, brokerId } = replica;
     try {
       if (source.image.topics.named(topic)?.partitions[partition] === undefined) {
-        throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `there is no partition ${partition} of topic ${topic}`);
+        throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${partition}`);
       }
       if (brokerId === logDirs?.brokerId) {
         logDirs.move(replica);
@@ -92,12 +92,15 @@ function ask<Res>(
 ): Promise<Res> {
   const broker = source.image.brokers.get(brokerId);
   if (broker === undefined) {
-    throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${brokerId}: see which are registered`);
+    throw new BarnabasError(
+      'BROKER_ID_NOT_REGISTERED',
+      `Broker ${brokerId} is not registered. Check the list of brokers.`,
+    );
   }
   return callBroker({ connector, broker, interBrokerListener, context }, v1.AdminServiceDefinition, call);
 }
 
 function unanswered(brokerId: number): v1.BrokerLogDirs {
-  const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'the broker has left itself out of its answer');
+  const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The broker omitted its own result from its response');
   return { brokerId, logDirs: [], error: errorToProto(error) };
 }

@@ -128,13 +128,16 @@ async function autoCreate(
 }
 
 function notHereYet(name: string): BarnabasError {
-  return new BarnabasError('LEADER_NOT_AVAILABLE', `topic ${name} has been created and is not known here yet: retry`);
+  return new BarnabasError(
+    'LEADER_NOT_AVAILABLE',
+    `Topic ${name} was created, but its metadata has not reached this node yet. Retry.`,
+  );
 }
 
 function checkNames(names: readonly string[]): void {
   if (names.length <= MAX_NAMES) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `the request names ${names.length} topics; at most ${MAX_NAMES} are allowed: leave the list empty for all topics`,
+    `The request lists ${names.length} topics, but at most ${MAX_NAMES} are allowed. Leave the list empty for all topics.`,
   );
 }

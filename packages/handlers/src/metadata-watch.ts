@@ -131,7 +131,7 @@ function namedTopics(image: MetadataImage, names: ReadonlySet<string>): TopicIma
 }
 
 function stopping(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'this node is stopping: watch metadata at another');
+  return new BarnabasError('BROKER_NOT_AVAILABLE', 'This node is shutting down. Watch metadata on another node.');
 }
 
 function isEmpty(message: v1.WatchMetadataResponse): boolean {

@@ -37,7 +37,10 @@ export function accessOf({ authenticator, refusal }: CallerAccess): PortAccess {
     principalOf() {
       if (refusal !== undefined) throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', refusal);
       if (authenticator === undefined) return ANONYMOUS_PRINCIPAL;
-      throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'the client has not logged in, as this port asks for');
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        'This port requires authentication, and the client has not authenticated',
+      );
     },
     isOpen: authenticator === undefined && refusal === undefined,
   };

@@ -62,7 +62,10 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
       });
       const now = clock.monotonic();
       if (values.isOthers(clientInstanceId, caller.principal, now)) {
-        throw new BarnabasError('INVALID_REQUEST', 'client_instance_id is that of another client: make a random one');
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'client_instance_id belongs to another client. Generate a random id.',
+        );
       }
       if (terminating || wanted === undefined) {
         values.forget(clientInstanceId);
@@ -94,11 +97,11 @@ function check({ clientInstanceId: id, metrics }: v1.PushTelemetryRequest): void
   const named = metrics.find(({ name }) => !NAME.test(name));
   const problem =
     id === '' || id.length > MAX_ID_LENGTH
-      ? `client_instance_id has 1 to ${MAX_ID_LENGTH} characters`
+      ? `client_instance_id must have 1 to ${MAX_ID_LENGTH} characters`
       : metrics.length > MAX_METRICS
-        ? `a client pushes at most ${MAX_METRICS} metrics at once`
+        ? `A client can push at most ${MAX_METRICS} metrics per request`
         : named !== undefined
-          ? `${JSON.stringify(named.name.slice(0, 200))} is no name of a metric: lower-case letters, digits, '.', '_' and '-'`
+          ? `${JSON.stringify(named.name.slice(0, 200))} is not a valid metric name. Use lowercase letters, digits, '.', '_' and '-'.`
           : undefined;
   if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
 }

@@ -50,7 +50,7 @@ export function missingTopic(name: string): BarnabasError {
   return problem === undefined
     ? new BarnabasError(
         'UNKNOWN_TOPIC_OR_PARTITION',
-        `topic ${name} does not exist: create it, or wait for its creation to reach this node`,
+        `Topic ${name} does not exist. Create it or, if it was just created, wait for the metadata to reach this node.`,
         { topic: name },
       )
     : new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
@@ -76,6 +76,6 @@ export function controllerMessages(voters: readonly QuorumVoter[]): v1.Controlle
 /** Throws BROKER_NOT_AVAILABLE if the node has just started and has no metadata yet. */
 export function assertLoaded(image: MetadataImage): void {
   if (image.clusterId === '') {
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this node has not loaded the metadata of its cluster yet: retry');
+    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This node has not loaded the cluster metadata yet. Retry.');
   }
 }

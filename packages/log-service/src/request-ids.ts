@@ -69,13 +69,13 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
 function check({ entries, acks, transactionalId = '' }: v1.ProduceRequest, requestId: string): void {
   const problem =
     requestId.length > MAX_ID_LENGTH
-      ? `a request id has at most ${MAX_ID_LENGTH} characters`
+      ? `A request id can have at most ${MAX_ID_LENGTH} characters`
       : transactionalId !== ''
-        ? 'a request is either part of a transaction or has an id of its own'
+        ? 'A request cannot have both a transactional id and a request id'
         : acks === v1.Acks.LEADER || acks === v1.Acks.NONE
-          ? 'a request with an id needs acks ALL: else it may be lost, and with it the knowledge that it was written'
+          ? 'A request with an id requires acks ALL. With weaker acks, the write and its deduplication state could be lost.'
           : entries.some((entry) => payloadOf(entry)?.$case === 'batch')
-            ? 'a request with an id carries records: batches have producer id and sequence'
+            ? 'A request with an id must contain records, not batches. Batches are deduplicated by producer id and sequence.'
             : undefined;
   if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
 }
@@ -88,7 +88,7 @@ async function split(
 ): Promise<Part[]> {
   const { topic, partition, payload } = asked;
   const records = recordsOf(asked);
-  if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'an entry has at least one record');
+  if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one record');
   const count = partition === undefined ? await partitionsOf(topic) : 0;
   const parts = new Map<number, Part>();
   if (payload?.$case === 'conditional') {
@@ -110,7 +110,10 @@ function batchOf({ entry, records }: Part, requestId: string, now: number): Buff
   const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES });
   for (const record of records) {
     if (builder.tryAppend(toBatchRecord(record, now))) continue;
-    throw new BarnabasError('MESSAGE_TOO_LARGE', 'the records of a request with an id fit one batch: send fewer');
+    throw new BarnabasError(
+      'MESSAGE_TOO_LARGE',
+      'The records of a request with an id must fit in one batch. Send fewer records.',
+    );
   }
   return builder.build(producerOf(requestId, entry));
 }
@@ -133,7 +136,7 @@ function explained(error: v1.Error | undefined, requestId: string): v1.Error | u
   return errorToProto(
     new BarnabasError(
       'INVALID_REQUEST',
-      `another request with the id ${requestId} was written before: choose an id for each request`,
+      `A different request with id ${requestId} has already been written. Use a unique id for each request.`,
     ),
   );
 }

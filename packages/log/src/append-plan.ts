@@ -50,7 +50,7 @@ export function planLeaderAppend(
   options: LeaderAppendOptions,
   view: () => ConditionView,
 ): LeaderPlan {
-  assert(options.leaderEpoch >= Math.max(0, state.epochs.latest), 'a leader appends in the latest epoch', {
+  assert(options.leaderEpoch >= Math.max(0, state.epochs.latest), 'a leader must append in the latest leader epoch', {
     leaderEpoch: options.leaderEpoch,
     latestEpoch: state.epochs.latest,
   });
@@ -109,7 +109,7 @@ function planMirrorAppend(
 function outOfPlace(kind: string, baseOffset: number, logEndOffset: number): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `a ${kind} batch begins at ${baseOffset}, but the log ends at ${logEndOffset}: fetch from there`,
+    `Cannot append a ${kind} batch at offset ${baseOffset}: the log end offset is ${logEndOffset}. Fetch from there.`,
     { baseOffset, logEndOffset },
   );
 }
@@ -124,7 +124,7 @@ export function planFollowerAppend(state: LogState, batches: Buffer, handedOver:
     if (header.partitionLeaderEpoch < Math.max(0, latestEpoch)) {
       throw new BarnabasError(
         'CORRUPT_MESSAGE',
-        `a replicated batch at ${header.baseOffset} has leader epoch ${header.partitionLeaderEpoch}, below ${latestEpoch}: the logs have diverged, truncate first`,
+        `The replicated batch at offset ${header.baseOffset} has leader epoch ${header.partitionLeaderEpoch}, which is lower than the log's latest epoch ${latestEpoch}. The logs have diverged; truncate first.`,
         { baseOffset: header.baseOffset, leaderEpoch: header.partitionLeaderEpoch, latestEpoch },
       );
     }
@@ -142,7 +142,7 @@ function readAll(batches: Buffer, maxBatchBytes: number | undefined): BatchHeade
     headers.push(header);
     at += header.sizeInBytes;
   }
-  if (headers.length === 0) throw new BarnabasError('INVALID_REQUEST', 'an append holds at least one batch');
+  if (headers.length === 0) throw new BarnabasError('INVALID_REQUEST', 'An append must contain at least one batch');
   return headers;
 }
 
@@ -159,7 +159,10 @@ function checkLeaderBatch(
     validateProducerBatch(header, { mayCommit });
     const isMarker = header.isControl;
     if (isMarker && (header.recordCount > 1 || outcomeOf(header, batches.subarray(at)) !== 'commit')) {
-      throw new BarnabasError('INVALID_RECORD', 'the only marker that a producer sends is one that commits');
+      throw new BarnabasError(
+        'INVALID_RECORD',
+        'A producer may send no transaction marker other than a single commit marker',
+      );
     }
   }
   if (config.messageTimestampType === 'CreateTime' && !header.isControl) {
@@ -200,8 +203,8 @@ function checkTransaction(
   throw new BarnabasError(
     'INVALID_TXN_STATE',
     isTransactional
-      ? `producer ${producerId} sent a transactional batch, but has no open transaction: begin one, or send the batch without the flag`
-      : `producer ${producerId} has a transaction open, and sent a batch that is not part of it: end the transaction first`,
+      ? `Producer ${producerId} sent a transactional batch but has no open transaction. Begin a transaction, or clear the transactional flag.`
+      : `Producer ${producerId} sent a non-transactional batch while it has an open transaction. End the transaction first.`,
     { producerId, producerEpoch },
   );
 }
@@ -212,9 +215,13 @@ function checkMarkers({ transactions }: LogState, headers: readonly BatchHeader[
   if (first === undefined || !first.isControl || isCoordinatorsMarker(first) || transactions.isOpen(first.producerId)) {
     return;
   }
-  throw new BarnabasError('INVALID_TXN_STATE', `producer ${first.producerId} has no transaction open here to commit`, {
-    producerId: first.producerId,
-  });
+  throw new BarnabasError(
+    'INVALID_TXN_STATE',
+    `Cannot commit: producer ${first.producerId} has no open transaction on this partition`,
+    {
+      producerId: first.producerId,
+    },
+  );
 }
 
 /** Records must be decodable if their keys are used, and must have a key if the topic is compacted. */
@@ -223,7 +230,7 @@ function checkKeys(batches: Buffer, isCompacted: boolean): void {
     if (header.isControl) continue;
     for (const { key } of iterateRecords(batches, at)) {
       if (key === null && isCompacted) {
-        throw new BarnabasError('INVALID_RECORD', 'a record of a compacted topic needs a key: give it one');
+        throw new BarnabasError('INVALID_RECORD', 'A compacted topic cannot accept a record without a key. Set a key.');
       }
     }
   }
@@ -241,7 +248,7 @@ function checkWaiting(headers: readonly BatchHeader[], batches: Buffer, now: num
     return;
   throw new BarnabasError(
     'INVALID_RECORD',
-    'a record of a compacted topic may wait for its delivery for 7 days: for longer delays take a topic with cleanup.policy=delete',
+    'Delivery of a record in a compacted topic can be delayed by at most 7 days. For longer delays, use a topic with cleanup.policy=delete.',
   );
 }
 
@@ -280,7 +287,7 @@ function checkTimestamp(timestamp: number, config: LogConfig, now: number): void
   const key = tooEarly ? 'message.timestamp.before.max.ms' : 'message.timestamp.after.max.ms';
   throw new BarnabasError(
     'INVALID_TIMESTAMP',
-    `the timestamp ${timestamp} is too far ${tooEarly ? 'before' : 'after'} the broker's clock (${now}): correct it or raise ${key}`,
+    `Timestamp ${timestamp} is too far ${tooEarly ? 'before' : 'after'} the broker's current time (${now}). Correct the timestamp or raise ${key}.`,
     { timestamp, now },
   );
 }
@@ -295,7 +302,7 @@ function findDuplicates(state: LogState, headers: readonly BatchHeader[]): Produ
     if (duplicates.length === 0 || duplicates.length === index + 1) return;
     throw new BarnabasError(
       'INVALID_REQUEST',
-      'some batches of this append were stored before and some were not: retry batches as they were first sent',
+      'This append mixes duplicate batches with new ones. Retry batches exactly as they were first sent.',
     );
   });
   return duplicates;

@@ -391,7 +391,7 @@ async function checkOwner(
   if (found.toString() === ours) return false;
   throw new BarnabasError(
     'INCONSISTENT_CLUSTER_ID',
-    `${directory} belongs to ${found.toString()}, not to cluster ${owner.clusterId}, node ${owner.nodeId}: set log.dir, cluster.id and node.id to what belongs together`,
+    `${directory} belongs to ${found.toString()}, not to cluster ${owner.clusterId}, node ${owner.nodeId}. Check log.dir, cluster.id and node.id.`,
     { directory, clusterId: owner.clusterId, nodeId: owner.nodeId },
   );
 }
@@ -400,7 +400,7 @@ function directoryFailure(directory: string, error: unknown): Error {
   if (!(error instanceof StoreError)) return error instanceof Error ? error : new Error(String(error));
   const why =
     error.kind === 'locked'
-      ? `${directory} is in use by another process: stop it, or give each broker its own log.dir`
-      : `${directory} cannot be used: ${error.message}`;
+      ? `${directory} is in use by another process. Stop that process, or give each broker its own log.dir.`
+      : `Cannot use log directory ${directory}: ${error.message}`;
   return new BarnabasError('KAFKA_STORAGE_ERROR', why, { directory, kind: error.kind }, { cause: error });
 }

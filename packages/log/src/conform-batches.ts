@@ -80,7 +80,7 @@ function reencode(
     if (!builder.tryAppend(timestamp === undefined ? record : { ...record, timestamp })) {
       throw new BarnabasError(
         'MESSAGE_TOO_LARGE',
-        `a batch decompresses to more than ${MAX_DECOMPRESSED_BYTES} bytes: send smaller batches`,
+        `A batch decompresses to more than ${MAX_DECOMPRESSED_BYTES} bytes. Send smaller batches.`,
         { maxBytes: MAX_DECOMPRESSED_BYTES },
       );
     }

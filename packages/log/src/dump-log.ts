@@ -90,20 +90,20 @@ function expectedAfter(dumped: DumpedEntry, expected: number | undefined): numbe
 function judge({ key, value }: Entry, expected: number | undefined): DumpedEntry {
   const decoded = decodeKey(key);
   if (decoded === undefined) {
-    const why = `the key ${key.toString('hex')} is none of ours`;
+    const why = `unrecognized key ${key.toString('hex')}`;
     return { kind: 'corrupt', offset: -1, bytes: value, why, isBatch: false };
   }
   const { offset, kind } = decoded;
   if (kind === 'segmentEnd') {
     const end = decodeSegmentEnd(value);
     if (end !== undefined) return { kind, offset, end };
-    const why = 'the segment end is damaged (its content can be derived again)';
+    const why = 'the segment end entry is damaged (it can be rebuilt)';
     return { kind: 'corrupt', offset, bytes: value, why, isBatch: false };
   }
   try {
     const header = validateBatch(value);
     if (header.baseOffset !== offset || header.sizeInBytes !== value.length) {
-      const why = `a batch of ${header.sizeInBytes} bytes at ${header.baseOffset} is stored there in ${value.length} bytes`;
+      const why = `the entry has ${value.length} bytes, but its header describes a batch of ${header.sizeInBytes} bytes at offset ${header.baseOffset}`;
       return { kind: 'corrupt', offset, bytes: value, why, isBatch: true };
     }
     const gapBefore = expected !== undefined && expected !== offset;

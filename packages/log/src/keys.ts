@@ -28,7 +28,7 @@ const KIND_OF = new Map<number, EntryKind>([
 ]);
 
 export function encodeKey(offset: number, kind: EntryKind): Buffer {
-  assert(Number.isSafeInteger(offset) && offset >= 0, 'an offset is a safe integer from 0', { offset });
+  assert(Number.isSafeInteger(offset) && offset >= 0, 'an offset must be a non-negative safe integer', { offset });
   const key = Buffer.allocUnsafe(KEY_BYTES);
   const high = Math.floor(offset / 0x1_0000_0000);
   key.writeUInt32BE(high, 0);

@@ -27,11 +27,15 @@ export interface ParsedName extends TopicPartition {
 export function directoryName({ topic, topicId, partition }: TopicPartition): string {
   const isName = TOPIC.test(topic) && TOPIC_ID.test(topicId);
   if (!isName || !Number.isInteger(partition) || partition < 0 || partition > 0x7fff_ffff) {
-    throw new BarnabasError('INVALID_REQUEST', `no log can be named ${topic}-${partition} with topic id ${topicId}`, {
-      topic,
-      topicId,
-      partition,
-    });
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Invalid log name: partition ${topic}-${partition} with topic id ${topicId}`,
+      {
+        topic,
+        topicId,
+        partition,
+      },
+    );
   }
   return `${topic.slice(0, MAX_TOPIC_CHARACTERS)}-${partition}.${topicId}`;
 }

@@ -93,7 +93,8 @@ class LogDisks implements LogManager {
       homeOf: (log) => (this.#leaving.has(idOf(log)) ? undefined : this.homes.get(idOf(log))),
       handOver: async ({ log, from, to }, step) => {
         const id = idOf(log);
-        if (this.#leaving.has(id) || this.homes.get(id) !== from) throw new Error('the log was deleted meanwhile');
+        if (this.#leaving.has(id) || this.homes.get(id) !== from)
+          throw new Error('The log was deleted during the move');
         const done = step().then(() => this.#setHome(id, to));
         this.#changing.set(
           id,
@@ -260,10 +261,11 @@ function withinOpenFiles(limits: LogLimits, { factory = levelStoreFactory, logge
   const openFilesLimit = factory.openFilesLimit?.() ?? Infinity;
   const maxOpenDatabases = Math.max(1, Math.floor((openFilesLimit * OPEN_FILES_SHARE) / FILES_PER_DATABASE));
   if (maxOpenDatabases >= limits.maxOpenDatabases) return limits;
-  logger.warn('The limit of open files allows fewer open partitions than barnabas.log.max.open.partitions', {
+  logger.warn('The open file limit allows fewer open partitions than barnabas.log.max.open.partitions', {
     openFilesLimit,
     maxOpenPartitions: maxOpenDatabases,
-    action: 'raise the limit (ulimit -n) if this broker has more active partitions; until then they take turns',
+    action:
+      'raise the limit (ulimit -n) if this broker has more active partitions; otherwise they are closed and reopened on demand',
   });
   return { ...limits, maxOpenDatabases };
 }
@@ -281,7 +283,7 @@ function shareOf(limits: LogLimits, disks: number): LogLimits {
 function inTwoPlaces(log: TopicPartition, one: string, other: string): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `the log of ${nameOf(log)} is in ${one} and in ${other}: take the older one out of its directory`,
+    `The log of ${nameOf(log)} exists in both ${one} and ${other}. Move the older copy out of its log directory.`,
     { topic: log.topic, partition: log.partition, directories: `${one},${other}` },
   );
 }

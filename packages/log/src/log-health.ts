@@ -58,9 +58,9 @@ export class LogHealth {
   #goOffline(error: BarnabasError): BarnabasError {
     if (this.#offline !== undefined) return this.#offline;
     this.#offline = error;
-    this.options.logger.error('a partition log went offline', {
+    this.options.logger.error('Partition log went offline', {
       partition: nameOf(this.log),
-      action: 'repair the disk or let the replica be fetched again from one in sync, then restart the broker',
+      action: 'repair the disk or rebuild the replica from an in-sync replica, then restart the broker',
       error,
     });
     this.options.onOffline(error);

@@ -38,13 +38,14 @@ export async function findJournalOf(
     logger.error('The journal of a log directory is damaged; the latest records of its logs may be missing', {
       directory,
       damage: journal.damage,
-      action: 'check the disk; replicas are compared with their leaders, and partitions without others stay offline',
+      action:
+        'check the disk; replicas are reconciled with their leaders, and partitions with no other replica stay offline',
     });
   }
   if (journal?.isOutdated === true) {
     logger.warn('Ignoring the journal of a log directory, because it is older than the logs', {
       directory,
-      action: 'none: an earlier release has used the directory since',
+      action: 'none; an earlier release has used the directory since the journal was written',
     });
   }
   return journal;
@@ -74,12 +75,12 @@ export async function beginJournal(
       logger.error('Failed to write or remove a journal file', {
         directory,
         error,
-        action: 'check the disk; no record is lost, but writes are slower while each log syncs for itself',
+        action: 'check the disk; no records are lost, but writes are slower while each log syncs separately',
       });
     },
   });
   const [databases] = pools;
-  assert(databases !== undefined, 'a journal creates its pool when it begins');
+  assert(databases !== undefined, 'the journal must have created its database pool');
   return { stores, databases };
 }
 

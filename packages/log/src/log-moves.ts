@@ -50,11 +50,11 @@ export class LogMoves {
       })
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return;
-        this.options.logger.error('a partition log could not be moved to another directory', {
+        this.options.logger.error('Failed to move a partition log to another directory', {
           partition: name,
           directory: to.directory,
           error,
-          action: 'see to the disk, and move it again; until then it stays where it was',
+          action: 'check the disk and retry the move; the log remains in its original directory',
         });
       });
   }
@@ -82,13 +82,13 @@ export class LogMoves {
       throw error;
     }
     const facts = { partition: nameOf(log), from: from.directory, to: to.directory };
-    this.options.logger.info('a partition log was moved to another directory', facts);
+    this.options.logger.info('Moved a partition log to another directory', facts);
     try {
       await from.removeOld(log);
       await to.checkpoints.endArrival(log.topicId, log.partition);
     } catch (error) {
-      const action = 'see to the disk; it is tried again at the next start';
-      this.options.logger.warn('what is left of a partition log that was moved could not be removed', {
+      const action = 'check the disk; removal is retried at the next startup';
+      this.options.logger.warn('Failed to remove the old copy of a moved partition log', {
         ...facts,
         error,
         action,

@@ -39,7 +39,10 @@ export interface LogReaderOptions {
 /** The batch moved from the local disk to remote storage during the read. */
 class LeftTheDisk extends BarnabasError {
   constructor(log: TopicPartition) {
-    super('KAFKA_STORAGE_ERROR', `records of ${nameOf(log)} have just been moved to the remote store: try again`);
+    super(
+      'KAFKA_STORAGE_ERROR',
+      `The requested records of ${nameOf(log)} have just been moved to remote storage. Retry.`,
+    );
   }
 }
 
@@ -174,7 +177,7 @@ export class LogReader {
     const { logStartOffset, logEndOffset } = this.options.state();
     return new BarnabasError(
       'OFFSET_OUT_OF_RANGE',
-      `${nameOf(this.options.log)} has offsets ${logStartOffset} to ${logEndOffset}, not ${offset}: reset the position`,
+      `Offset ${offset} is out of range for ${nameOf(this.options.log)}, which has offsets ${logStartOffset} to ${logEndOffset}. Reset the position.`,
       { offset, logStartOffset, logEndOffset },
     );
   }

@@ -58,7 +58,7 @@ export class LogState {
 
   /** `outcome` is set for a transaction marker. See outcomeOf. */
   appended(header: BatchHeader, now: number, outcome?: TransactionOutcome): void {
-    assert(header.baseOffset === this.logEndOffset, 'a batch begins at the log end', {
+    assert(header.baseOffset === this.logEndOffset, 'a batch must start at the log end offset', {
       baseOffset: header.baseOffset,
       logEndOffset: this.logEndOffset,
     });
@@ -91,7 +91,7 @@ export class LogState {
   }
 
   #check(): void {
-    assert(this.#logStartOffset <= this.logEndOffset, 'the log start is not above the log end', {
+    assert(this.#logStartOffset <= this.logEndOffset, 'the log start offset must not exceed the log end offset', {
       logStartOffset: this.#logStartOffset,
       logEndOffset: this.logEndOffset,
     });
@@ -125,12 +125,16 @@ export class LeaderEpochs {
   appended(leaderEpoch: number, baseOffset: number): void {
     if (leaderEpoch === this.latest) return;
     const last = this.#starts.at(-1);
-    assert(leaderEpoch > this.latest, 'leader epochs never go back in a log', { leaderEpoch, latest: this.latest });
-    assert(last === undefined || baseOffset >= last.startOffset, 'a new epoch starts behind the one before', {
-      leaderEpoch,
-      baseOffset,
-      lastStart: last?.startOffset,
-    });
+    assert(leaderEpoch > this.latest, 'leader epochs must increase within a log', { leaderEpoch, latest: this.latest });
+    assert(
+      last === undefined || baseOffset >= last.startOffset,
+      'a new leader epoch must not start before the previous one',
+      {
+        leaderEpoch,
+        baseOffset,
+        lastStart: last?.startOffset,
+      },
+    );
     // The last epoch is empty: all its records were deleted, and the log start advanced to the log end.
     if (last?.startOffset === baseOffset) this.#starts.pop();
     this.#starts.push({ leaderEpoch, startOffset: baseOffset });

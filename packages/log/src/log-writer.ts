@@ -115,7 +115,7 @@ export class LogWriter {
       void silenced(group.done.promise);
     }
     for (const batch of batches) {
-      assert(batch.header.baseOffset === group.endOffset, 'batches are written in order', {
+      assert(batch.header.baseOffset === group.endOffset, 'batches must be written in offset order', {
         baseOffset: batch.header.baseOffset,
         endOffset: group.endOffset,
       });
@@ -161,7 +161,7 @@ export class LogWriter {
    */
   async whileIdle(change: () => Promise<number>): Promise<void> {
     await this.whenIdle();
-    assert(!this.#isHeld, 'a log is changed in one way at a time');
+    assert(!this.#isHeld, 'only one exclusive operation may run on a log at a time');
     this.#isHeld = true;
     try {
       this.#reset(await change());

@@ -134,7 +134,7 @@ function checkFirst({ producerId, baseSequence }: BatchHeader): void {
   if (baseSequence === 0) return;
   throw new BarnabasError(
     'UNKNOWN_PRODUCER_ID',
-    `nothing is known here of producer ${producerId}, which sent sequence ${baseSequence} where 0 is the first: retry behind the batch before it, or begin again with another epoch`,
+    `Producer ${producerId} is unknown to this partition and sent sequence ${baseSequence} instead of 0. Retry after the preceding batch, or start over with a new epoch.`,
     { producerId, baseSequence },
   );
 }
@@ -143,7 +143,7 @@ function checkEpoch(entry: ProducerEntry, header: BatchHeader): void {
   if (header.producerEpoch >= entry.producerEpoch) return;
   throw new BarnabasError(
     'INVALID_PRODUCER_EPOCH',
-    `producer ${header.producerId} writes with epoch ${header.producerEpoch}, but epoch ${entry.producerEpoch} has taken over: start the producer again`,
+    `Producer ${header.producerId} with epoch ${header.producerEpoch} has been fenced by epoch ${entry.producerEpoch}. Restart the producer.`,
     { producerId: header.producerId, producerEpoch: header.producerEpoch, currentEpoch: entry.producerEpoch },
   );
 }
@@ -154,7 +154,7 @@ function checkSequence(entry: ProducerEntry, header: BatchHeader): void {
   if (header.baseSequence === expected) return;
   throw new BarnabasError(
     'OUT_OF_ORDER_SEQUENCE_NUMBER',
-    `producer ${header.producerId} sent sequence ${header.baseSequence} where ${expected} is next: a batch before it is missing`,
+    `Out-of-order sequence from producer ${header.producerId}: received ${header.baseSequence}, expected ${expected}. An earlier batch is missing.`,
     { producerId: header.producerId, baseSequence: header.baseSequence, expected },
   );
 }

@@ -71,7 +71,7 @@ export async function verifyLastSegment(store: KeyValueStore, storedFrom: number
     reaches = batchOf({ key: before.key, value }, keyOf(before).offset).header.lastOffset + 1;
   }
   if (reaches >= segment.endOffset) return;
-  throw new CorruptEntry(reaches, `no batch is stored there, but its segment ends at ${segment.endOffset}`);
+  throw new CorruptEntry(reaches, `the batch is missing, although its segment ends at offset ${segment.endOffset}`);
 }
 
 /** The last entry in the range, without its value. */
@@ -148,7 +148,7 @@ class Replay {
     if (offset !== this.state.logEndOffset) {
       throw new CorruptEntry(
         this.state.logEndOffset,
-        `a segment ends at ${offset}, but its batches do not reach there`,
+        `a segment ends at offset ${offset}, but its batches end earlier`,
       );
     }
     if (!this.state.segments.active.isEmpty) this.state.closeSegment();
@@ -157,9 +157,9 @@ class Replay {
   #gapBefore(offset: number): Recovered['cut'] {
     const expected = this.state.logEndOffset;
     if (offset === expected) return undefined;
-    const why = `no batch is stored at ${expected}, but one at ${offset}`;
+    const why = `expected a batch at offset ${expected}, but found one at ${offset}`;
     if (offset < expected || expected < this.tail.syncedTo) throw new CorruptEntry(expected, why);
-    return { offset: expected, why: `${why}: writes that were never synced were lost with the machine` };
+    return { offset: expected, why: `${why}: unsynced writes were lost in a machine crash` };
   }
 
   #damage(offset: number, take: () => void): Recovered['cut'] {
@@ -177,7 +177,7 @@ class Replay {
     if (header.partitionLeaderEpoch < Math.max(0, this.state.epochs.latest)) {
       throw new CorruptEntry(
         header.baseOffset,
-        `its leader epoch ${header.partitionLeaderEpoch} is below ${this.state.epochs.latest}, which wrote before it`,
+        `its leader epoch ${header.partitionLeaderEpoch} is lower than the preceding epoch ${this.state.epochs.latest}`,
       );
     }
     this.state.appended(header, this.now, outcomeOf(header, bytes));

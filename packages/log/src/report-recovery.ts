@@ -22,29 +22,32 @@ export function reportRecovery(
   const name = nameOf(partition);
   const { logEndOffset } = state;
   if (cut !== undefined) {
-    logger.warn('the torn end of a partition log was cut off', {
+    logger.warn('Truncated a torn write at the end of a partition log', {
       partition: name,
       offset: cut.offset,
       why: cut.why,
-      action: 'none, if the machine lost its power; otherwise check the disk',
+      action: 'none if the machine lost power; otherwise check the disk',
     });
   }
   if (damagedSegmentEnds.length > 0) {
-    logger.warn('segment ends of a partition log were damaged and have been derived again', {
+    logger.warn('Rebuilt damaged segment end entries of a partition log', {
       partition: name,
       offsets: damagedSegmentEnds,
       action: 'check the disk',
     });
   }
   if (checkpointed.highWatermark > logEndOffset) {
-    logger.warn('a partition log ends below its last high watermark: records that consumers saw are missing', {
-      partition: name,
-      logEndOffset,
-      highWatermark: checkpointed.highWatermark,
-      action: 'let it be fetched again from a replica in sync; check the disk and flush.messages',
-    });
+    logger.warn(
+      'Partition log ends below its last high watermark; records that were visible to consumers are missing',
+      {
+        partition: name,
+        logEndOffset,
+        highWatermark: checkpointed.highWatermark,
+        action: 'rebuild the replica from an in-sync replica; check the disk and flush.messages',
+      },
+    );
   }
-  logger.debug('opened a partition log', {
+  logger.debug('Opened a partition log', {
     partition: name,
     logStartOffset: state.logStartOffset,
     logEndOffset,

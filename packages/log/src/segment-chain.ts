@@ -75,7 +75,8 @@ async function summarise(store: KeyValueStore, endOffset: number, firstOffset: n
   })) {
     if (kind !== 'segmentEnd') segment.appended(batchOf(entry, offset).header);
   }
-  if (segment.isEmpty) throw new CorruptEntry(endOffset, 'a segment ends there, but none of its batches is stored');
+  if (segment.isEmpty)
+    throw new CorruptEntry(endOffset, 'a segment ends at this offset, but all of its batches are missing');
   return { ...segment.summary(), endOffset };
 }
 

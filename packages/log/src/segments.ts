@@ -140,7 +140,7 @@ export class Segments {
 
   /** Closes the active segment and begins the next. */
   roll(): SegmentSummary {
-    assert(!this.active.isEmpty, 'an empty segment is not closed', { baseOffset: this.active.baseOffset });
+    assert(!this.active.isEmpty, 'an empty segment must not be closed', { baseOffset: this.active.baseOffset });
     const summary = this.active.summary();
     this.#closed.push(summary);
     this.#closedBytes += summary.sizeInBytes;
@@ -161,7 +161,9 @@ export class Segments {
     const index = this.#closed.findIndex(({ baseOffset }) => baseOffset === before.baseOffset);
     const known = this.#closed[index];
     if (known === undefined) return;
-    assert(known.endOffset === after.endOffset, 'a segment keeps its end', { endOffset: after.endOffset });
+    assert(known.endOffset === after.endOffset, "a segment's end offset must not change", {
+      endOffset: after.endOffset,
+    });
     this.#closedBytes += after.sizeInBytes - known.sizeInBytes;
     this.#closed[index] = after;
   }
@@ -170,7 +172,9 @@ export class Segments {
   merge(merged: SegmentSummary): void {
     const first = this.#closed.findIndex(({ baseOffset }) => baseOffset === merged.baseOffset);
     const last = this.#closed.findIndex(({ endOffset }) => endOffset === merged.endOffset);
-    assert(first !== -1 && last >= first, 'a merged segment covers whole segments', { endOffset: merged.endOffset });
+    assert(first !== -1 && last >= first, 'a merged segment must cover whole segments', {
+      endOffset: merged.endOffset,
+    });
     this.#closed.splice(first, last - first + 1, merged);
   }
 

@@ -10,8 +10,8 @@ export function nameOf({ topic, partition }: Pick<TopicPartition, 'topic' | 'par
 }
 
 const REPLACE_IT =
-  'let it be fetched again from a replica in sync, restore the directory, or accept the loss ("barnabas leader-election --type unclean")';
-const WHAT_TO_DO = `nothing of this replica is served until its copy is replaced: ${REPLACE_IT}`;
+  'rebuild it from an in-sync replica, restore the directory, or accept the loss ("barnabas leader-election --type unclean")';
+const WHAT_TO_DO = `This replica is offline until it is replaced: ${REPLACE_IT}.`;
 
 /** Describes the validation failure of a stored batch. */
 export function damagedBatch({ message }: BarnabasError): string {
@@ -20,14 +20,14 @@ export function damagedBatch({ message }: BarnabasError): string {
 
 /** Like `damagedBatch`, for tools that read the directory without a broker. */
 export function damagedBatchOffline(error: BarnabasError): string {
-  return `${damagedBatch(error)}; the copy of this replica must be replaced: ${REPLACE_IT}`;
+  return `${damagedBatch(error)}; this replica must be replaced: ${REPLACE_IT}`;
 }
 
 /** The data on disk differs from what was written. */
 export function corruptLog(log: TopicPartition, offset: number, why: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is corrupt at offset ${offset}: ${why}; ${WHAT_TO_DO}`,
+    `${nameOf(log)} is corrupt at offset ${offset}: ${why}. ${WHAT_TO_DO}`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId, offset, corrupt: true, lostFrom: offset },
     { cause },
   );
@@ -37,10 +37,10 @@ export function corruptLog(log: TopicPartition, offset: number, why: string, cau
 function damagedDatabase(log: TopicPartition, error: StoreError): BarnabasError {
   const { from, to } = error.lostKeys === undefined ? lossBetween(error.neighbours ?? {}) : lossIn(error.lostKeys);
   const begins = from === undefined ? 'records' : `records from offset ${from}`;
-  const loss = `${begins}${to === undefined ? ' on' : ` to ${to}`} ${from === undefined ? 'may be' : 'are'} lost`;
+  const loss = `${begins}${to === undefined ? ' onward' : ` to ${to}`} ${from === undefined ? 'may be' : 'are'} lost`;
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is damaged: ${loss}; ${WHAT_TO_DO} (${error.message})`,
+    `${nameOf(log)} is damaged: ${loss} (${error.message}). ${WHAT_TO_DO}`,
     {
       topic: log.topic,
       partition: log.partition,
@@ -91,7 +91,7 @@ export function failedStorage(log: TopicPartition, error: unknown): BarnabasErro
 export function closedLog(log: TopicPartition): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is closed on this broker: refresh metadata and retry`,
+    `${nameOf(log)} is closed on this broker. Refresh metadata and retry.`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId },
   );
 }
@@ -100,12 +100,12 @@ export function closedLog(log: TopicPartition): BarnabasError {
 export function undecidedLog(log: TopicPartition): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is offline: the disk to which it was being moved has failed; repair it and restart the broker`,
+    `${nameOf(log)} is offline: the destination disk failed while the log was being moved. Repair the disk and restart the broker.`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId },
   );
 }
 
 export function noSuchDirectory(directory: string, known: string): BarnabasError {
-  const text = `this broker keeps no logs in ${directory}: it has ${known}`;
+  const text = `${directory} is not a log directory of this broker. Its log directories are: ${known}`;
   return new BarnabasError('LOG_DIR_NOT_FOUND', text, { directory });
 }

@@ -33,7 +33,7 @@ export interface StoredBatch {
 export function keyOf(entry: Entry): LogKey {
   const key = decodeKey(entry.key);
   if (key === undefined) {
-    throw new CorruptEntry(0, `a key is none that this version writes (${entry.key.toString('hex')})`);
+    throw new CorruptEntry(0, `this version does not recognize the key ${entry.key.toString('hex')}`);
   }
   return key;
 }
@@ -42,10 +42,13 @@ export function keyOf(entry: Entry): LogKey {
 export function batchOf(entry: Entry, offset: number): StoredBatch {
   const header = verified(entry.value, offset);
   if (header.sizeInBytes !== entry.value.length) {
-    throw new CorruptEntry(offset, `${entry.value.length} bytes are stored for a batch of ${header.sizeInBytes}`);
+    throw new CorruptEntry(
+      offset,
+      `the entry has ${entry.value.length} bytes, but the batch header specifies ${header.sizeInBytes}`,
+    );
   }
   if (header.baseOffset !== offset) {
-    throw new CorruptEntry(offset, `the batch stored there begins at ${header.baseOffset}`);
+    throw new CorruptEntry(offset, `the batch stored at this offset has base offset ${header.baseOffset}`);
   }
   return { header, bytes: entry.value };
 }
@@ -93,7 +96,7 @@ export async function readBatches(store: KeyValueStore, request: ReadRequest): P
   const [first] = entries;
   if (first === undefined || keyOf(first).offset !== offset) {
     const around = await batchAround(store, offset);
-    if (around === undefined) throw new CorruptEntry(offset, 'no stored batch holds this offset');
+    if (around === undefined) throw new CorruptEntry(offset, 'no stored batch contains this offset');
     if (!selection.take(around)) return selection.result();
   }
   for (const entry of entries) {
@@ -117,7 +120,10 @@ class Selection {
   take({ header, bytes }: StoredBatch): boolean {
     const isFirst = this.#batches.length === 0;
     if (!isFirst && header.baseOffset !== this.#nextOffset) {
-      throw new CorruptEntry(this.#nextOffset, `no batch is stored there, but one at ${header.baseOffset}`);
+      throw new CorruptEntry(
+        this.#nextOffset,
+        `the batch is missing, and the next stored batch is at offset ${header.baseOffset}`,
+      );
     }
     if (header.lastOffset >= this.request.maxOffset) return false;
     this.#bytes += bytes.length;
@@ -136,7 +142,7 @@ class Selection {
 export async function batchStart(store: KeyValueStore, offset: number): Promise<number> {
   const request = { offset, maxBytes: 1, maxOffset: Number.MAX_SAFE_INTEGER, minOneBatch: true };
   const [batch] = (await readBatches(store, request)).batches;
-  assert(batch !== undefined, 'a batch below the log end is stored');
+  assert(batch !== undefined, 'every batch below the log end offset must be stored');
   return readBatchHeader(batch).baseOffset;
 }
 
@@ -151,10 +157,11 @@ export async function* contiguousBatches(
   const range = { from: expected, to, chunkBytes: SCAN_CHUNK_BYTES };
   for await (const { kind, offset, entry } of storedEntries(store, range)) {
     if (kind === 'segmentEnd') continue;
-    if (offset !== expected) throw new CorruptEntry(expected, `no batch is stored there, but one at ${offset}`);
+    if (offset !== expected)
+      throw new CorruptEntry(expected, `the batch is missing, and the next stored batch is at offset ${offset}`);
     const batch = batchOf(entry, offset);
     expected = batch.header.lastOffset + 1;
     yield batch;
   }
-  if (expected < to) throw new CorruptEntry(expected, `no batch is stored there, but the log ends at ${to}`);
+  if (expected < to) throw new CorruptEntry(expected, `the batch is missing, although the log ends at offset ${to}`);
 }

@@ -192,7 +192,7 @@ export class StoredLogManager implements LogManager {
         await log.abandon();
         throw new CorruptEntry(
           log.logEndOffset,
-          `the log ends there, but was synced up to ${highWatermark} at shutdown`,
+          `the log ends at this offset, but was synced up to ${highWatermark} at shutdown`,
         );
       }
       this.checkpoints.syncedLogs.delete(idOf(partition));
@@ -507,7 +507,7 @@ export class StoredLogManager implements LogManager {
       throw failedStorage(partition, error);
     });
     names.delete(newest);
-    this.options.logger.warn('a partition log that was put aside is used again: its partition is back', {
+    this.options.logger.warn('Restored a stray partition log because its partition was assigned to this broker again', {
       partition: nameOf(partition),
       location,
       action: 'none',
@@ -522,10 +522,10 @@ export class StoredLogManager implements LogManager {
       if ((await this.#find(partition.topicId, partition.partition)) !== undefined)
         await this.factory.salvage?.(location);
       const lost = await this.#stores.handle(location).use((store) => mend(store, committedTo, localStartOffset));
-      this.options.logger.warn('a partition log is used again without the records that it has lost', {
+      this.options.logger.warn('Brought a partition log back online without its lost records', {
         partition: nameOf(partition),
         lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
-        action: 'none: the loss was accepted',
+        action: 'none; the loss was accepted',
       });
     } catch (error) {
       await this.#stores.close(location);
@@ -584,10 +584,11 @@ export class StoredLogManager implements LogManager {
     this.#checkpointTimer = this.options.timers.after(this.#limits.checkpointIntervalMs, () => {
       this.checkpoint()
         .catch((error: unknown) =>
-          this.options.logger.error('high watermarks could not be checkpointed', {
+          this.options.logger.error('Failed to checkpoint high watermarks', {
             directory: this.directory,
             error,
-            action: 'check the disk: after a restart consumers may wait for the high watermark to be found again',
+            action:
+              'check the disk; after a restart, consumers may have to wait until the high watermark is re-established',
           }),
         )
         .finally(() => {
@@ -636,10 +637,10 @@ export class StoredLogManager implements LogManager {
     try {
       await this.factory.destroy(location);
     } catch (error) {
-      this.options.logger.warn('files of a deleted log could not be removed', {
+      this.options.logger.warn('Failed to remove the files of a deleted log', {
         location,
         error,
-        action: 'remove the directory by hand; it is tried again at the next start',
+        action: 'remove the directory manually, or wait for the retry at the next startup',
       });
     }
   }
@@ -674,7 +675,10 @@ export class StoredLogManager implements LogManager {
 
   #mustBeOpen(): void {
     if (!this.#closed) return;
-    throw new BarnabasError('KAFKA_STORAGE_ERROR', `the logs in ${this.directory} are closed: the broker is stopping`);
+    throw new BarnabasError(
+      'KAFKA_STORAGE_ERROR',
+      `The logs in ${this.directory} are closed because the broker is shutting down`,
+    );
   }
 
   #location(name: string): string {

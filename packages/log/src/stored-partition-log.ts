@@ -194,7 +194,7 @@ export class StoredPartitionLog implements PartitionLog {
         persist: (checkpoint) => environment.persistCleaner(checkpoint),
         removed: (key, offset) => this.#keys?.removed(key, offset),
         undecodable: (baseOffset, error) =>
-          environment.logger.warn('Log cleanup keeps a batch whose records cannot be decoded', {
+          environment.logger.warn('Log cleanup retained a batch whose records cannot be decoded', {
             partition: nameOf(this),
             baseOffset,
             action: 'fix the producer that wrote it; consumers cannot decode this batch either',
@@ -352,7 +352,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   noteHighWatermark(offset: number): void {
-    assert(offset <= this.logEndOffset, 'the high watermark is not above the log end', {
+    assert(offset <= this.logEndOffset, 'the high watermark must not exceed the log end offset', {
       highWatermark: offset,
       logEndOffset: this.logEndOffset,
     });
@@ -485,7 +485,7 @@ export class StoredPartitionLog implements PartitionLog {
       await this.tier.verifyRemotePart(part);
       return true;
     } catch (error) {
-      this.environment.logger.warn("A follower cannot use its leader's tiered storage, and copies the whole log", {
+      this.environment.logger.warn("Cannot use the leader's tiered storage; replicating the whole log instead", {
         partition: nameOf(this),
         action: 'check that remote.log.storage.location is the same on all brokers, and that the store is reachable',
         error,
@@ -588,7 +588,7 @@ export class StoredPartitionLog implements PartitionLog {
 
   #append(batches: readonly PlannedBatch[], now: number, asLeader: boolean): AppendResult {
     const [first, last] = [batches[0], batches.at(-1)];
-    assert(first !== undefined && last !== undefined, 'an append holds a batch');
+    assert(first !== undefined && last !== undefined, 'an append must contain a batch');
     this.#isLeading = asLeader;
     const { active } = this.#state.segments;
     const segmentEnd = active.isFull(first.header, this.#rolling) ? this.#encodedSegmentEnd(now) : undefined;
@@ -627,7 +627,7 @@ export class StoredPartitionLog implements PartitionLog {
             const now = this.environment.clock.now();
             return recover(store, { logStartOffset: newStart ?? this.logStartOffset, now });
           });
-          assert(this.logEndOffset === endBefore, 'nothing is appended while a log is truncated');
+          assert(this.logEndOffset === endBefore, 'nothing may be appended during truncation');
           this.#state = recovered.state;
           this.#state.segments.estimateAppendTimes(this.environment.clock.now());
           await this.tier.cutTo(this.logEndOffset);
@@ -650,7 +650,7 @@ export class StoredPartitionLog implements PartitionLog {
     if (this.#keys !== undefined) return this.#keys;
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `topic ${this.topic} keeps no index of its keys: set key.index.enable=true on it`,
+      `Topic ${this.topic} has no key index. Set key.index.enable=true on the topic.`,
     );
   }
 
@@ -670,9 +670,9 @@ export class StoredPartitionLog implements PartitionLog {
 
   #keysFailed(error: unknown): void {
     if (this.#health.isClosed || this.offline !== undefined) return;
-    this.environment.logger.warn('the index of keys of a partition could not be used', {
+    this.environment.logger.warn('Failed to use the key index of a partition', {
       partition: nameOf(this),
-      action: 'nothing, it is made again; if it recurs, check the disk',
+      action: 'none; the index is rebuilt. If this recurs, check the disk',
       error,
     });
   }

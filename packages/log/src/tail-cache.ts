@@ -123,7 +123,7 @@ export class LogTail {
 
   append(batch: PlannedBatch): void {
     const last = this.#batches.at(-1)?.header;
-    assert(last === undefined || batch.header.baseOffset === last.lastOffset + 1, 'cached batches are contiguous', {
+    assert(last === undefined || batch.header.baseOffset === last.lastOffset + 1, 'cached batches must be contiguous', {
       baseOffset: batch.header.baseOffset,
       lastOffset: last?.lastOffset,
     });

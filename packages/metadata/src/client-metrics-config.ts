@@ -30,7 +30,7 @@ const KAFKA_PREFIX = 'org.apache.kafka.';
 
 const selector = custom({
   name: 'LIST',
-  allowed: `TRAIT=PATTERN, where TRAIT is one of ${TRAITS.join(', ')} and PATTERN a regular expression of the whole value`,
+  allowed: `SELECTOR=PATTERN, where SELECTOR is one of ${TRAITS.join(', ')} and PATTERN is a regular expression that matches the whole value`,
   read(text) {
     const { trait, pattern } = partsOf(text);
     if (!TRAITS.includes(trait)) return undefined;
@@ -41,7 +41,7 @@ const selector = custom({
 });
 
 export const clientMetricsConfig = defineConfig({
-  metrics: key(list(string({ pattern: /^(\*|[\w.-]{1,200})$/, allowed: 'the beginning of a metric’s name, or *' })), {
+  metrics: key(list(string({ pattern: /^(\*|[\w.-]{1,200})$/, allowed: 'a metric name prefix, or *' })), {
     default: [],
     doc: 'Comma-separated name prefixes of the metrics to collect, or * for all.',
   }),

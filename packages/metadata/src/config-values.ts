@@ -16,7 +16,7 @@ type Kind = ConfigResource['type'];
 
 /** Describes a key of this resource type. For an unknown key, throws INVALID_CONFIG with the closest match. */
 export function describeConfigKey(kind: Kind, key: string): KeyDescription {
-  if (kind === 'acl') throw new BarnabasError('INVALID_CONFIG', `there is no access rule ${key}`);
+  if (kind === 'acl') throw new BarnabasError('INVALID_CONFIG', `ACL ${key} does not exist`);
   const definition = definitionOf(kind);
   const description = definition.describe().find((entry) => entry.key === key);
   if (description !== undefined) return description;

@@ -84,18 +84,20 @@ export class MetadataDelta implements ImageChanges {
   }
 
   replay(record: internal.MetadataRecord): void {
-    assert(this.#applied === undefined, 'a delta takes no records once it is applied');
+    assert(this.#applied === undefined, 'a delta must not receive records after it is applied');
     const body = record.record;
     if (body === undefined) {
-      throw new InvariantError('the metadata log has a record of a type that this version does not know: upgrade it');
+      throw new InvariantError(
+        'The metadata log contains a record type that this version does not support. Upgrade this node.',
+      );
     }
     this.#replayBody(body);
   }
 
   /** The image after the records. `offset` is the first metadata offset that follows them. */
   apply(at: { readonly offset: number; readonly term: number }): MetadataImage {
-    assert(at.offset >= this.base.offset, 'metadata offsets never fall', { ...at, base: this.base.offset });
-    assert(at.term >= this.base.term, 'metadata terms never fall', { ...at, base: this.base.term });
+    assert(at.offset >= this.base.offset, 'metadata offsets must not decrease', { ...at, base: this.base.offset });
+    assert(at.term >= this.base.term, 'metadata terms must not decrease', { ...at, base: this.base.term });
     this.#applied ??= this.#finishTopics();
     return {
       offset: at.offset,
@@ -142,8 +144,8 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #replayClusterId(record: internal.ClusterIdRecord): void {
-    assert(record.clusterId !== '', 'a cluster id is not empty');
-    assert(this.#clusterId === '' || this.#clusterId === record.clusterId, 'a cluster keeps its id', {
+    assert(record.clusterId !== '', 'the cluster id must not be empty');
+    assert(this.#clusterId === '' || this.#clusterId === record.clusterId, 'the cluster id must not change', {
       had: this.#clusterId,
       got: record.clusterId,
     });
@@ -187,7 +189,11 @@ export class MetadataDelta implements ImageChanges {
 
   #registered(id: number, epoch: number): BrokerImage {
     const broker = present(this.#brokers.get(id), 'a registered broker', { id });
-    assert(broker.epoch === epoch, 'a record names the registration it changes', { id, epoch, current: broker.epoch });
+    assert(broker.epoch === epoch, "a record must have the broker's current epoch", {
+      id,
+      epoch,
+      current: broker.epoch,
+    });
     return broker;
   }
 
@@ -197,12 +203,12 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #replayTopic({ name, topicId }: internal.TopicRecord): void {
-    assert(!this.#topics.idsByName.has(name), 'a topic name is used once', { name });
-    assert(!this.#topics.byId.has(topicId), 'a topic id is used once', { topicId });
+    assert(!this.#topics.idsByName.has(name), 'topic names must be unique', { name });
+    assert(!this.#topics.byId.has(topicId), 'topic ids must be unique', { topicId });
     const topic: TopicImage = { id: topicId, name, partitions: [] };
     const key = collisionKey(name);
     const other = key === undefined ? undefined : this.#topics.namesByCollisionKey.get(key);
-    assert(other === undefined, 'topic names do not collide', { name, other });
+    assert(other === undefined, 'topic names must not collide', { name, other });
     this.#topics = new TopicsImage(
       this.#topics.byId.set(topicId, topic),
       this.#topics.idsByName.set(name, topicId),
@@ -230,7 +236,7 @@ export class MetadataDelta implements ImageChanges {
 
   #replayPartition(record: internal.PartitionRecord): void {
     const { partitions } = this.#draft(record.topicId);
-    assert(record.partition === partitions.length, 'partitions are created in order', {
+    assert(record.partition === partitions.length, 'partitions must be created in order', {
       topicId: record.topicId,
       partition: record.partition,
       count: partitions.length,
@@ -261,7 +267,7 @@ export class MetadataDelta implements ImageChanges {
     const replicas = record.replicas?.ids ?? partition.replicas;
     const isr = record.isr?.ids ?? partition.isr;
     const leader = record.leader ?? partition.leader;
-    assert(leader === NO_LEADER || replicas.includes(leader), 'a leader is one of its replicas', {
+    assert(leader === NO_LEADER || replicas.includes(leader), "the leader must be one of the partition's replicas", {
       topicId: record.topicId,
       partition: record.partition,
       leader,
@@ -305,7 +311,7 @@ export class MetadataDelta implements ImageChanges {
     const all = this.#configs.all(resource.type);
     const changed = now.size === 0 ? all.delete(resource.name) : all.set(resource.name, now);
     if (resource.type === 'topic') {
-      assert(this.#topics.idsByName.has(resource.name), 'a configured topic exists', { topic: resource.name });
+      assert(this.#topics.idsByName.has(resource.name), 'a configured topic must exist', { topic: resource.name });
       this.#touchedTopicConfigs.add(resource.name);
     }
     if (resource.type === 'broker') this.#touchedBrokerConfigs.add(resource.name);
@@ -313,7 +319,7 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #replayProducerIds({ nextProducerId }: internal.ProducerIdsRecord): void {
-    assert(nextProducerId > this.#nextProducerId, 'producer ids are handed out once', {
+    assert(nextProducerId > this.#nextProducerId, 'producer ids must be allocated only once', {
       had: this.#nextProducerId,
       got: nextProducerId,
     });
@@ -322,10 +328,13 @@ export class MetadataDelta implements ImageChanges {
 
   #replayFeatureLevel({ name, level }: internal.FeatureLevelRecord): void {
     if (name === METADATA_VERSION && level > SUPPORTED_METADATA_VERSION) {
-      throw new InvariantError('the cluster runs at a metadata.version that this node does not know: upgrade it', {
-        level,
-        supported: SUPPORTED_METADATA_VERSION,
-      });
+      throw new InvariantError(
+        'The cluster uses a metadata.version that this node does not support. Upgrade this node.',
+        {
+          level,
+          supported: SUPPORTED_METADATA_VERSION,
+        },
+      );
     }
     const features = new Map(this.#features);
     if (level === 0) features.delete(name);
@@ -368,11 +377,14 @@ export function configResourceOf(record: internal.ConfigRecord): ConfigResource 
     case internal.ConfigRecordResourceType.TENANT:
       return { type: 'tenant', name: record.resourceName };
     case internal.ConfigRecordResourceType.UNSPECIFIED:
-      throw new InvariantError('a configuration record names its kind of resource');
+      throw new InvariantError('a configuration record must specify its resource type');
     default:
-      throw new InvariantError('a configuration record is of a kind this version does not know: upgrade it', {
-        kind: record.resourceType,
-      });
+      throw new InvariantError(
+        'A configuration record has a resource type that this version does not support. Upgrade this node.',
+        {
+          kind: record.resourceType,
+        },
+      );
   }
 }
 

@@ -85,7 +85,7 @@ export function checkGroupLimits(changes: Readonly<Record<string, string | undef
     if (bound === most && Number(value) <= limits[most]) continue;
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `${name} is ${value}: it must be at ${word} ${limits[bound]}, by ${bound}`,
+      `${name} is ${value}, but must be at ${word} ${limits[bound]} (${bound})`,
     );
   }
 }
@@ -100,7 +100,7 @@ export function checkGroupConfig(entries: ReadonlyMap<string, string>): void {
   if (interval * BEATS <= session) return;
   throw new BarnabasError(
     'INVALID_CONFIG',
-    `consumer.heartbeat.interval.ms must be at most half of consumer.session.timeout.ms, ${session / BEATS}`,
+    `consumer.heartbeat.interval.ms must be at most ${session / BEATS}, which is half of consumer.session.timeout.ms`,
   );
 }
 

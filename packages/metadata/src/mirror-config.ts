@@ -8,7 +8,7 @@ const text = string({ minLength: 1 });
 const PLACE = String.raw`(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):\d{1,5}`;
 const places = string({
   pattern: new RegExp(String.raw`^\s*${PLACE}(\s*,\s*${PLACE})*\s*$`),
-  allowed: 'addresses as host:port, with commas between',
+  allowed: 'a comma-separated list of host:port addresses',
 });
 const pattern = custom({
   allowed: 'a regular expression',
@@ -19,7 +19,10 @@ const pattern = custom({
   },
   write: (value) => value,
 });
-const prefix = string({ pattern: /^[a-zA-Z0-9._-]{0,200}$/, allowed: 'up to 200 characters of a topic name' });
+const prefix = string({
+  pattern: /^[a-zA-Z0-9._-]{0,200}$/,
+  allowed: 'up to 200 characters that are valid in a topic name',
+});
 
 export const mirrorConfig = defineConfig({
   'bootstrap.servers': key(places, {

@@ -45,8 +45,8 @@ export type QuotaKey = keyof ConfigOf<typeof quotaConfig>;
  */
 export function checkQuotaKey(entity: QuotaEntity, key: string): void {
   if ((key === 'connection_creation_rate') === (entity.ip !== undefined)) return;
-  const has = entity.ip === undefined ? 'users and clients have no quota' : 'addresses have no quota';
-  throw new BarnabasError('INVALID_CONFIG', `${has} ${key}`, { key });
+  const has = entity.ip === undefined ? 'users or clients' : 'IP addresses';
+  throw new BarnabasError('INVALID_CONFIG', `Quota ${key} does not apply to ${has}`, { key });
 }
 
 const MAX_PATH_LENGTH = 2_048;
@@ -63,11 +63,11 @@ export function parseQuotaPath(path: string): QuotaEntity {
   if (quotaPath(entity) !== path || path.length > MAX_PATH_LENGTH) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `${JSON.stringify(path)} is not whose quota it is: give users/NAME, clients/ID, users/NAME/clients/ID or ips/ADDRESS, names percent-encoded, or ${QUOTA_DEFAULT} in the place of a name`,
+      `${JSON.stringify(path)} is not a valid quota entity. Use users/NAME, clients/ID, users/NAME/clients/ID or ips/ADDRESS, with percent-encoded names or ${QUOTA_DEFAULT} in place of a name.`,
     );
   }
   if (typeof entity.ip === 'string' && !isAddress(entity.ip)) {
-    throw new BarnabasError('INVALID_REQUEST', `${JSON.stringify(entity.ip)} is no IP address`);
+    throw new BarnabasError('INVALID_REQUEST', `${JSON.stringify(entity.ip)} is not a valid IP address`);
   }
   return entity;
 }
@@ -119,8 +119,8 @@ function filterOf({ filters, strict }: v1.DescribeClientQuotasRequest): (entity:
   for (const { entityType, match } of filters) {
     const part = Object.hasOwn(TYPES, entityType) ? TYPES[entityType as keyof typeof TYPES] : undefined;
     if (part === undefined || wanted.has(part)) {
-      const why = part === undefined ? 'is none of user, client-id and ip' : 'is filtered for twice';
-      throw new BarnabasError('INVALID_REQUEST', `entity type ${JSON.stringify(entityType)} ${why}`);
+      const why = part === undefined ? 'is not one of user, client-id and ip' : 'appears twice in the filter';
+      throw new BarnabasError('INVALID_REQUEST', `Entity type ${JSON.stringify(entityType)} ${why}`);
     }
     wanted.set(part, match);
   }

@@ -67,7 +67,7 @@ export class SnapshotLoader {
   add(chunk: internal.MetadataSnapshotChunk): MetadataImage | undefined {
     const { endOffset, term, records, last } = chunk;
     this.#endOffset ??= endOffset;
-    assert(this.#endOffset === endOffset, 'the pieces of a snapshot are of one image', { endOffset });
+    assert(this.#endOffset === endOffset, 'all chunks of a snapshot must belong to the same image', { endOffset });
     for (const record of records) this.#delta.replay(record);
     return last ? this.#delta.apply({ offset: endOffset, term }) : undefined;
   }

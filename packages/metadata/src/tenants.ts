@@ -20,7 +20,7 @@ import { tenantPrincipal } from './tenant-principal.js';
 const SEPARATOR = ';';
 
 const users = custom<readonly string[]>({
-  allowed: `names of users with ${SEPARATOR} between them`,
+  allowed: `user names separated by ${SEPARATOR}`,
   read: (text) => {
     const names = text.split(SEPARATOR).flatMap((name) => name.trim() || []);
     return names.some((name) => name === '*' || name.length > 255) ? undefined : [...new Set(names)];
@@ -31,7 +31,7 @@ const users = custom<readonly string[]>({
 /** A prefix starts with a letter or digit. Other names are reserved for the cluster. */
 const prefix = string({
   pattern: /^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$/,
-  allowed: "1 to 100 letters, digits, '.', '_' and '-', the first a letter or digit",
+  allowed: "1 to 100 letters, digits, '.', '_' and '-', starting with a letter or digit",
 });
 
 export const tenantConfig = defineConfig({

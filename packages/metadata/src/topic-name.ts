@@ -7,13 +7,13 @@ const LEGAL = /^[a-zA-Z0-9._-]+$/;
 
 /** Describes why a topic name is invalid, or returns undefined if it is valid. */
 export function topicNameProblem(name: string): string | undefined {
-  if (name === '') return 'a topic name must not be empty';
-  if (name === '.' || name === '..') return `a topic must not be named "${name}"`;
+  if (name === '') return 'The topic name must not be empty';
+  if (name === '.' || name === '..') return `A topic must not be named "${name}"`;
   if (name.length > MAX_TOPIC_NAME_LENGTH) {
-    return `the topic name has ${name.length} characters; at most ${MAX_TOPIC_NAME_LENGTH} are allowed`;
+    return `The topic name has ${name.length} characters, but at most ${MAX_TOPIC_NAME_LENGTH} are allowed`;
   }
   if (!LEGAL.test(name)) {
-    return `topic name ${JSON.stringify(name)} has a character other than a-z, A-Z, 0-9, '.', '_' and '-'`;
+    return `Topic name ${JSON.stringify(name)} contains a character other than a-z, A-Z, 0-9, '.', '_' and '-'`;
   }
   return undefined;
 }

@@ -10,7 +10,7 @@ const credential = string({
   pattern: new RegExp(
     `^salt=${BASE64},stored_key=${BASE64},server_key=${BASE64},iterations=${ITERATIONS}(,nfkc_stored_key=${BASE64},nfkc_server_key=${BASE64})?$`,
   ),
-  allowed: 'a credential as salt=…,stored_key=…,server_key=…,iterations=…, with 4096 to 16384 iterations',
+  allowed: 'a credential of the form salt=…,stored_key=…,server_key=…,iterations=…, with 4096 to 16384 iterations',
 });
 
 export const userConfig = defineConfig({

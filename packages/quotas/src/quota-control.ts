@@ -160,10 +160,10 @@ export class QuotaControl {
     const isDue = waitedMs >= waitMs || debt.waitMs() === 0;
     if (turn !== undefined && isDue && !signal.aborted) return Math.max(1, waitedMs);
     if (isProducing) quotas.take(caller, 'producer_byte_rate', -bytes);
-    const why = turn === undefined ? 'too many of its calls wait already' : `its turn comes after ${waitMs} ms`;
+    const why = turn === undefined ? 'too many of its calls are already queued' : `would be throttled for ${waitMs} ms`;
     throw new BarnabasError(
       'THROTTLING_QUOTA_EXCEEDED',
-      `this caller is over its quota and ${why}; nothing was done: send less, or retry later`,
+      `The caller has exceeded its quota and ${why}. The request was not processed. Reduce the request rate or retry later.`,
       { throttleTimeMs: waitMs },
     );
   }

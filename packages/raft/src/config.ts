@@ -41,13 +41,13 @@ export function checkedConfig(given: Partial<RaftConfig> = {}): RaftConfig {
   for (const [key, value] of Object.entries(config) as [keyof RaftConfig, number][]) {
     const least = key === 'keepBehindSnapshotBytes' ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < least) {
-      throw new BarnabasError('INVALID_CONFIG', `${key} must be a whole number from ${least} on, not ${value}`);
+      throw new BarnabasError('INVALID_CONFIG', `${key} must be an integer of at least ${least}, not ${value}`);
     }
   }
   if (config.heartbeatIntervalMs * 5 > config.electionTimeoutMs) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `the election time-out (${config.electionTimeoutMs} ms) must be at least five times the heartbeat interval (${config.heartbeatIntervalMs} ms)`,
+      `The election timeout (${config.electionTimeoutMs} ms) must be at least five times the heartbeat interval (${config.heartbeatIntervalMs} ms)`,
     );
   }
   return config;

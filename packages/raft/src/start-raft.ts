@@ -25,7 +25,7 @@ export async function startRaft(options: RaftOptions, parts: RaftParts = {}): Pr
   const { nodeId, clusterId, endpoint, store, transport, stateMachine, random } = options;
   const config = checkedConfig(options.config);
   if (endpoint === '' || !isPlainText(endpoint)) {
-    throw new BarnabasError('INVALID_CONFIG', `a node is reached at host:port, not ${endpoint}`);
+    throw new BarnabasError('INVALID_CONFIG', `A node's endpoint must be host:port, not ${endpoint}`);
   }
   if ((await readIdentity(store)) === undefined) {
     await formatStore(store, { nodeId, clusterId, random, initialVoters: options.initialVoters ?? [] });
@@ -51,7 +51,7 @@ export async function startRaft(options: RaftOptions, parts: RaftParts = {}): Pr
   );
   const isAlone = core.status.configuration.voters.length === 1;
   if (transport === undefined && !isAlone) {
-    throw new BarnabasError('INVALID_CONFIG', 'a node that is not the only voter needs a transport');
+    throw new BarnabasError('INVALID_CONFIG', 'A node that is not the only voter requires a transport');
   }
   const { clock, timers, logger, bootstrapServers = [] } = options;
   const driver = new RaftDriver({

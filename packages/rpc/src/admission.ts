@@ -216,14 +216,14 @@ class Connection {
 function notAdmitted({ name }: ListenerIdentity, principal: string): BarnabasError {
   return new BarnabasError(
     'CLUSTER_AUTHORIZATION_FAILED',
-    `the listener ${name} is for nodes of the cluster, and ${principal} is none of barnabas.node.principals`,
+    `Listener ${name} accepts only cluster nodes, and ${principal} is not in barnabas.node.principals`,
   );
 }
 
 function untrusted(subject: string): BarnabasError {
   return new BarnabasError(
     'SASL_AUTHENTICATION_FAILED',
-    `the client’s certificate (${subject}) has expired or is signed by no authority that this listener trusts`,
+    `The client certificate (${subject}) has expired or is not signed by a CA that this listener trusts`,
   );
 }
 
@@ -231,6 +231,6 @@ function untrusted(subject: string): BarnabasError {
 function credentialsEnded(): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
-    'the credentials of this stream have ended: open it again with valid ones',
+    'The credentials of this stream have expired or been revoked. Reopen the stream with valid credentials.',
   );
 }

@@ -2,22 +2,22 @@
 import { BarnabasError } from '@barnabas/protocol';
 
 export function cancelledHere(): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', 'the call was cancelled by its caller', { cancelled: true });
+  return new BarnabasError('NETWORK_EXCEPTION', 'The call was cancelled by the caller', { cancelled: true });
 }
 
 export function brokenOffHere(): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', 'the server broke the stream off', { cancelled: true });
+  return new BarnabasError('NETWORK_EXCEPTION', 'The server aborted the stream', { cancelled: true });
 }
 
 /** On a server: the caller cancelled the call, or closed or lost its connection. */
 export function callerGone(): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', 'the caller has cancelled the call or is gone');
+  return new BarnabasError('NETWORK_EXCEPTION', 'The caller cancelled the call or disconnected');
 }
 
 export function peerSilent(silentMs: number): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
-    `no message or heartbeat has arrived on the stream for ${silentMs} ms: open the stream again`,
+    `The stream received no message or heartbeat for ${silentMs} ms. Reopen the stream.`,
     { silentMs },
   );
 }
@@ -25,31 +25,37 @@ export function peerSilent(silentMs: number): BarnabasError {
 export function resetByProxy(writtenBytes: number, cause: BarnabasError): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
-    `the stream was reset after ${writtenBytes} bytes of requests. If a proxy limits their size, raise client_max_body_size (nginx) or proxy-body-size (ingress-nginx): see docs/proxies.md`,
+    `The stream was reset after ${writtenBytes} bytes of requests. If a proxy limits the request size, raise client_max_body_size (nginx) or proxy-body-size (ingress-nginx). See docs/proxies.md.`,
     { writtenBytes },
     { cause },
   );
 }
 
 export function deadlinePassed(): BarnabasError {
-  return new BarnabasError('REQUEST_TIMED_OUT', 'the deadline of the call has passed; it may have taken effect');
+  return new BarnabasError('REQUEST_TIMED_OUT', 'The call exceeded its deadline. It may have taken effect.');
 }
 
 export function readsTooSlowly(bufferedBytes: number, maxBufferedBytes: number): BarnabasError {
   return new BarnabasError(
     'THROTTLING_QUOTA_EXCEEDED',
-    'the other side reads too slowly: too much waits for it, so the stream was broken off',
+    'The stream was aborted because the peer reads too slowly and the send buffer is full',
     { bufferedBytes, maxBufferedBytes },
   );
 }
 
 export function tooLarge(bytes: number, maxBytes: number): BarnabasError {
-  return new BarnabasError('MESSAGE_TOO_LARGE', `the message has ${bytes} bytes; at most ${maxBytes} are allowed`, {
-    bytes,
-    maxBytes,
-  });
+  return new BarnabasError(
+    'MESSAGE_TOO_LARGE',
+    `The message has ${bytes} bytes, which exceeds the limit of ${maxBytes}`,
+    {
+      bytes,
+      maxBytes,
+    },
+  );
 }
 
 export function notServed(method: string): BarnabasError {
-  return new BarnabasError('UNSUPPORTED_VERSION', `nothing at this address serves ${method}`, { method });
+  return new BarnabasError('UNSUPPORTED_VERSION', `The server at this address does not implement ${method}`, {
+    method,
+  });
 }

@@ -113,7 +113,7 @@ export class ConnectionCallers {
       case 'nothing':
         throw new BarnabasError(
           'CLUSTER_AUTHORIZATION_FAILED',
-          `${this.principal} may not make calls for others: name it in barnabas.forwarding.principals if it is a node of this cluster`,
+          `${this.principal} is not allowed to forward calls on behalf of other principals. If it is a node of this cluster, add it to barnabas.forwarding.principals.`,
         );
     }
   }
@@ -123,6 +123,6 @@ function decoded(value: string): string {
   try {
     return decodeURIComponent(value);
   } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'a header that names the client of a gateway does not decode');
+    throw new BarnabasError('INVALID_REQUEST', 'Cannot decode a header that identifies the client of a forwarded call');
   }
 }

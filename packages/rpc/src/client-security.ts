@@ -60,7 +60,8 @@ const TOKEN_REFRESH_MS = 10_000;
 /** Throws INVALID_CONFIG, whose message contains no secrets. */
 export function clientSecurity(settings: SecuritySettings, options: { readonly logger?: Logger } = {}): ClientSecurity {
   const unknown = Object.keys(settings).find((name) => !KEYS.some((key) => key === name));
-  if (unknown !== undefined) throw illegal(`${unknown} is no key of a client’s security: use ${KEYS.join(', ')}`);
+  if (unknown !== undefined)
+    throw illegal(`${unknown} is not a client security setting. Valid settings: ${KEYS.join(', ')}`);
   const protocol = (settings['security.protocol'] ?? 'PLAINTEXT').toUpperCase();
   if (!['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'].includes(protocol)) {
     throw illegal('security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL');
@@ -101,7 +102,7 @@ function namesOf<Name extends string>(
   if (asked === undefined) return undefined;
   const found = known.filter((name) => asked.includes(name));
   if (found.length === asked.length) return found;
-  throw illegal(`${key} must name ${known.slice(0, -1).join(', ')} or ${known.at(-1) ?? ''}`);
+  throw illegal(`${key} may list only ${known.slice(0, -1).join(', ')} or ${known.at(-1) ?? ''}`);
 }
 
 function credentials(settings: SecuritySettings): ClientInterceptor {
@@ -114,7 +115,7 @@ function credentials(settings: SecuritySettings): ClientInterceptor {
       const login = username !== undefined && password !== undefined ? { username, password } : undefined;
       const found = login ?? loginOf(parseJaas(jaas ?? ''));
       if (found === undefined) {
-        throw illegal(`${mechanism} needs sasl.username and sasl.password, or both in sasl.jaas.config`);
+        throw illegal(`${mechanism} requires sasl.username and sasl.password, or both in sasl.jaas.config`);
       }
       return mechanism === 'PLAIN' ? basicCredentials(found) : scramLogin(mechanism, found);
     }
@@ -133,7 +134,7 @@ function bearerCredentials(settings: SecuritySettings): ClientInterceptor {
   if (/^https?:/.test(url)) return clientCredentialsLogin({ url, ...oauthClientOf(settings) });
   if (!url.startsWith('file:')) {
     throw illegal(
-      'OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url: https://… of an authorization server, or file:///… of a token',
+      'OAUTHBEARER requires sasl.oauthbearer.token.endpoint.url: the https:// URL of an authorization server, or the file:// URL of a token',
     );
   }
   const file = new URL(url);
@@ -157,7 +158,7 @@ function oauthClientOf(settings: SecuritySettings): Omit<ClientCredentials, 'url
   const clientSecret = settings['sasl.oauthbearer.client.credentials.client.secret'] ?? jaas.get('clientSecret');
   if (clientId === undefined || clientSecret === undefined) {
     throw illegal(
-      'an authorization server needs sasl.oauthbearer.client.credentials.client.id and …client.secret, or clientId and clientSecret in sasl.jaas.config',
+      'An authorization server requires sasl.oauthbearer.client.credentials.client.id and sasl.oauthbearer.client.credentials.client.secret, or clientId and clientSecret in sasl.jaas.config',
     );
   }
   const scope = settings['sasl.oauthbearer.scope'] ?? jaas.get('scope');
@@ -168,7 +169,7 @@ function readToken(file: URL): string {
   try {
     return readTextFile(file).trim();
   } catch (error) {
-    throw illegal(`the token cannot be read: ${error instanceof Error ? error.message : String(error)}`);
+    throw illegal(`Cannot read the token: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 

@@ -22,7 +22,7 @@ export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method
     return type.decode(bytes);
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    throw new BarnabasError('INVALID_REQUEST', `the request message of ${method} does not decode: ${text}`, {
+    throw new BarnabasError('INVALID_REQUEST', `Cannot decode the request of ${method}: ${text}`, {
       method,
       bytes: bytes.byteLength,
     });
@@ -35,7 +35,7 @@ export function decodeResponse<T>(type: MessageType<T>, bytes: Uint8Array, metho
     return type.decode(bytes);
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    throw new BarnabasError('UNKNOWN_SERVER_ERROR', `the answer of ${method} does not decode: ${text}`, {
+    throw new BarnabasError('UNKNOWN_SERVER_ERROR', `Cannot decode the response of ${method}: ${text}`, {
       method,
       bytes: bytes.byteLength,
     });

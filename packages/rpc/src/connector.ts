@@ -130,7 +130,7 @@ class RoutingChannel implements Channel {
       if (ready !== undefined) {
         // If authentication fails, the next call reports why.
         ready.catch(() => {});
-        throw new BarnabasError('NETWORK_EXCEPTION', 'the client is logging in: open the stream again');
+        throw new BarnabasError('NETWORK_EXCEPTION', 'The client is still authenticating. Reopen the stream.');
       }
       return this.#transport().stream(this.#call(name, method, options, undefined), request);
     } catch (error) {
@@ -145,7 +145,7 @@ class RoutingChannel implements Channel {
   }
 
   #transport(): Transport {
-    if (this.#closed) throw new BarnabasError('NETWORK_EXCEPTION', `the channel to ${this.address} is closed`);
+    if (this.#closed) throw new BarnabasError('NETWORK_EXCEPTION', `The channel to ${this.address} is closed`);
     const local = this.options.local?.find(this.address);
     if (local !== undefined) return local;
     this.#network ??= new GrpcChannelPool(this.address, this.options.tls, this.limits);
@@ -180,8 +180,8 @@ class RoutingChannel implements Channel {
     const { logger = silentLogger, onFault } = this.options;
     if (error instanceof InvariantError && onFault !== undefined) onFault(error, name);
     else {
-      logger.error('A stream listener failed in a way that has no name', {
-        action: 'report it with this line; its stream was broken off',
+      logger.error('Unexpected error in stream listener', {
+        action: 'report this as a bug and include this log line; the stream was aborted',
         method: name,
         address: this.address,
         error,

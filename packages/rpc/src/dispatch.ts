@@ -78,7 +78,7 @@ export class Route {
       admission?.opened(stream);
       if (this.method.requestStream) (this.handler as BidiHandler<unknown, unknown>)(stream, admitted);
       else (this.handler as ServerStreamHandler<unknown, unknown>)(request(), stream as never, admitted);
-      assert(stream.handled, 'a stream handler calls handle() in the turn in which it got the stream', {
+      assert(stream.handled, 'a stream handler must call handle() synchronously', {
         method: this.name,
       });
     };
@@ -103,12 +103,16 @@ export class Route {
     if (error instanceof BarnabasError) return error;
     if (error instanceof InvariantError) {
       this.#reportFault(error);
-      return new BarnabasError('UNKNOWN_SERVER_ERROR', 'the server found itself in an impossible state and stops', {
-        method: this.name,
-      });
+      return new BarnabasError(
+        'UNKNOWN_SERVER_ERROR',
+        'The server detected an invariant violation and is shutting down',
+        {
+          method: this.name,
+        },
+      );
     }
-    this.options.logger.error('A handler failed in a way that has no name', {
-      action: 'report it with this line; the caller got UNKNOWN_SERVER_ERROR',
+    this.options.logger.error('Unexpected error in RPC handler', {
+      action: 'report this as a bug and include this log line; the caller received UNKNOWN_SERVER_ERROR',
       method: this.name,
       error,
     });
@@ -120,8 +124,8 @@ export class Route {
       this.#onFault(fault, this.name);
       return;
     }
-    this.options.logger.error('A handler broke an invariant, and its service has no handler for faults', {
-      action: 'restart the process and report it with this line',
+    this.options.logger.error('Invariant violation in an RPC handler whose service has no fault handler', {
+      action: 'restart the process, then report this as a bug and include this log line',
       method: this.name,
       error: fault,
     });
@@ -147,7 +151,7 @@ export function routesOf(services: readonly ServiceRegistration[], options: Disp
   return services.flatMap((registration) =>
     Object.entries(registration.definition.methods).map(([key, method]) => {
       const handler = registration.handlers[key];
-      assert(typeof handler === 'function', 'every method has a handler', {
+      assert(typeof handler === 'function', 'every method must have a handler', {
         service: registration.definition.fullName,
         method: method.name,
       });

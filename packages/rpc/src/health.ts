@@ -58,7 +58,7 @@ const ListResponse: MessageType<{ statuses: ReadonlyMap<string, ServingStatus> }
     return writer;
   },
   decode() {
-    throw new BarnabasError('UNSUPPORTED_VERSION', 'lists of health are sent, never read');
+    throw new BarnabasError('UNSUPPORTED_VERSION', 'Decoding a health list is not supported');
   },
 };
 
@@ -127,7 +127,9 @@ export class Health {
   #check(name: string): ServingStatus {
     const status = this.#statuses.get(name);
     if (status !== undefined) return status;
-    throw new BarnabasError('RESOURCE_NOT_FOUND', `no service of the name ${name} is served here`, { service: name });
+    throw new BarnabasError('RESOURCE_NOT_FOUND', `This node does not serve a service named ${name}`, {
+      service: name,
+    });
   }
 
   #watch(name: string, stream: WatchStream): void {

@@ -108,12 +108,15 @@ const GREATEST = 2 ** 31 - 1;
 
 function checked<L extends Limits>(limits: L): L {
   for (const [name, value] of Object.entries(limits) as [string, number][]) {
-    assert(Number.isInteger(value) && value > 0 && value <= GREATEST, 'a limit is a positive 31-bit integer', {
+    assert(Number.isInteger(value) && value > 0 && value <= GREATEST, 'a limit must be a positive 31-bit integer', {
       name,
       value,
     });
   }
-  assert(limits.maxBufferedBytes >= limits.writeHighWaterBytes, 'maxBufferedBytes is at least writeHighWaterBytes');
+  assert(
+    limits.maxBufferedBytes >= limits.writeHighWaterBytes,
+    'maxBufferedBytes must be at least writeHighWaterBytes',
+  );
   return limits;
 }
 

@@ -64,7 +64,9 @@ export function reflectionServices(services: readonly string[]): ServiceRegistra
           loading ??= load();
           const { index, methods } = await loading;
           const method = methods.get(served.fullName);
-          assert(method !== undefined, 'the descriptors hold both versions', { service: served.fullName });
+          assert(method !== undefined, 'the descriptors must include both reflection versions', {
+            service: served.fullName,
+          });
           const request = method.requestDeserialize(Buffer.from(bytes)) as ReflectionRequest;
           const answer = { valid_host: request.host, original_request: request, ...respond(request, index, listed) };
           return method.responseSerialize(answer);
@@ -108,7 +110,7 @@ function respond(request: ReflectionRequest, index: DescriptorIndex, services: r
     case 'file_containing_extension':
       return notFound(`an extension of ${request.file_containing_extension?.containing_type ?? ''}`);
     default:
-      return { error_response: { error_code: Status.INVALID_ARGUMENT, error_message: 'the request asks for nothing' } };
+      return { error_response: { error_code: Status.INVALID_ARGUMENT, error_message: 'The request is empty' } };
   }
 }
 
@@ -132,7 +134,9 @@ async function load(): Promise<Loaded> {
   const methods = VERSIONS.map((version) => {
     const { fullName } = definition(version);
     const { ServerReflectionInfo } = schema[fullName] as Record<string, LoadedMethod<object, object>>;
-    assert(ServerReflectionInfo !== undefined, 'the descriptors hold both versions', { service: fullName });
+    assert(ServerReflectionInfo !== undefined, 'the descriptors must include both reflection versions', {
+      service: fullName,
+    });
     return [fullName, ServerReflectionInfo] as const;
   });
   return { index: indexDescriptors(bytes), methods: new Map(methods) };

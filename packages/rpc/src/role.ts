@@ -44,7 +44,7 @@ export function service<S extends ServiceDefinition>(
  */
 export function refuseAll<S extends ServiceDefinition>(definition: S): Handlers<S> {
   const refuse = (method: MethodDefinition<unknown, unknown>) => {
-    const error = new BarnabasError('UNSUPPORTED_VERSION', `this node does not serve ${method.name}`);
+    const error = new BarnabasError('UNSUPPORTED_VERSION', `This node does not serve ${method.name}`);
     if (method.requestStream) return (stream: MessageStream<unknown, unknown>) => refuseStream(stream, error);
     if (method.responseStream)
       return (_: unknown, stream: MessageStream<never, unknown>) => refuseStream(stream, error);

@@ -36,7 +36,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   protected abstract breakOff(error: BarnabasError): void;
 
   handle(listener: StreamListener<In>): void {
-    assert(this.#listener === undefined, 'a stream is handled once');
+    assert(this.#listener === undefined, 'handle() must be called only once per stream');
     this.#listener = listener;
     const unheard = this.#unheard;
     if (unheard === undefined) this.begin();

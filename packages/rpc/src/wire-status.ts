@@ -53,7 +53,7 @@ export function fromWireStatus(status: ReceivedStatus, kind: 'unary' | 'stream' 
   if (httpStatus !== undefined) return proxyError(httpStatus, status.code, kind);
   if (isTextPage(status.details)) {
     const message =
-      'a proxy responded with an error page instead of gRPC: check the gateways and retry (docs/proxies.md)';
+      'A proxy responded with an error page instead of gRPC. Check the gateways and retry (docs/proxies.md).';
     return new BarnabasError('NETWORK_EXCEPTION', message, { status: 'UNAVAILABLE' });
   }
   const fault = connectionFault(status.details) ?? status.details;
@@ -91,7 +91,7 @@ const SMALLEST_TEXT_LENGTH = 0x09090909;
 
 function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'): BarnabasError {
   const error = (name: ErrorName, advice: string): BarnabasError =>
-    new BarnabasError(name, `a proxy responded with HTTP ${httpStatus}: ${advice} (docs/proxies.md)`, {
+    new BarnabasError(name, `A proxy responded with HTTP ${httpStatus}: ${advice} (docs/proxies.md)`, {
       status: Status[code] ?? code,
       httpStatus,
     });

@@ -44,7 +44,8 @@ export async function mustBeSound(location: string, { isBehind = false } = {}): 
   await checkTableSizes(location, all, tables);
   // Older write-ahead files have been flushed to tables and are no longer read.
   const names = all.filter((name) => isWriteAheadFile(name) && Number.parseInt(name, 10) >= oldest);
-  if (oldest > 0 && names.length === 0) throw corrupt(location, 'the file with its latest writes is missing');
+  if (oldest > 0 && names.length === 0)
+    throw corrupt(location, 'the write-ahead log file with its latest writes is missing');
   for (const name of names.sort()) {
     const file = await readIfThere(join(location, name));
     if (file === undefined) continue;
@@ -98,7 +99,7 @@ async function checkTableSizes(
     const expected = tables.get(Number.parseInt(name, 10));
     const size = expected === undefined ? undefined : (await unlessMissing(stat(join(location, name))))?.size;
     if (size !== undefined && size !== expected)
-      throw corrupt(location, `${name} has ${size} of its ${expected} bytes`);
+      throw corrupt(location, `${name} has only ${size} of its ${expected} bytes`);
   }
 }
 
@@ -112,7 +113,7 @@ function isDamaged({ faults }: LogContent): boolean {
 
 function damaged(location: string, name: string, content: LogContent): StoreError {
   const { from, to } = content.faults.find(({ kind }) => kind === 'damaged') ?? { from: 0, to: 0 };
-  const why = `bytes ${from} to ${to} of ${name} are not what was written`;
+  const why = `bytes ${from} to ${to} of ${name} are corrupt`;
   return corrupt(location, why, isWriteAheadFile(name) ? neighboursOf(content, from) : undefined);
 }
 
@@ -135,7 +136,7 @@ function neighboursOf({ records }: LogContent, from: number): Neighbours {
 async function mustBeNew(location: string): Promise<void> {
   const names = (await unlessMissing(readdir(location))) ?? [];
   const table = names.find((name) => isTable(name) || isValueFile(name));
-  if (table !== undefined) throw corrupt(location, `${table} is there, and CURRENT is missing`);
+  if (table !== undefined) throw corrupt(location, `${table} exists, but CURRENT is missing`);
 }
 
 function isWriteAheadFile(name: string): boolean {

@@ -19,23 +19,23 @@ const RULES: readonly Rule[] = [
       ['EMFILE', 'ENFILE', 'ENOMEM'].includes(code) ||
       /Too many open files|No file descriptors available|Cannot allocate memory|Out of memory/i.test(text),
     message: (location) =>
-      `the process is out of file descriptors or memory for ${location}: if this recurs, raise its limits (ulimit -n)`,
+      `the process ran out of file descriptors or memory for ${location}: if this recurs, raise its limits (ulimit -n)`,
   },
   {
     kind: 'locked',
     matches: (code) => code === 'LEVEL_LOCKED',
     message: (location) =>
-      `${location} is in use by another process (or opened twice in this one): stop it or choose another directory`,
+      `${location} is in use by another process (or opened twice in this one): stop that process or choose another directory`,
   },
   {
     kind: 'not-a-directory',
     matches: (code, text) => code === 'ENOTDIR' || code === 'EEXIST' || /Not a directory/.test(text),
-    message: (location) => `${location} is not a directory: move the file away or choose another directory`,
+    message: (location) => `${location} is not a directory: move the file or choose another directory`,
   },
   {
     kind: 'not-found',
     matches: (code, text) => code === 'ENOENT' || /does not exist \(create_if_missing is false\)/.test(text),
-    message: (location) => `there is no database at ${location}`,
+    message: (location) => `no database exists at ${location}`,
   },
   {
     kind: 'no-space',
@@ -77,7 +77,7 @@ export function toStoreError(error: unknown, location: string): StoreError {
   const { code, text } = innermost(error);
   const rule = RULES.find((candidate) => candidate.matches(code, text));
   if (rule === undefined) {
-    return new StoreError('io', `the database at ${location} failed: ${text}`, location, { cause: error });
+    return new StoreError('io', `I/O error in the database at ${location}: ${text}`, location, { cause: error });
   }
   const detail = ['corrupt', 'no-space', 'no-resources'].includes(rule.kind) ? ` (${text})` : '';
   return new StoreError(rule.kind, `${rule.message(location)}${detail}`, location, { cause: error });

@@ -44,7 +44,7 @@ export class MemoryStoreFactory implements StoreFactory {
   async rename(from: string, to: string): Promise<void> {
     this.#mustBeClosed(from);
     const disk = this.#diskToOpen(from, false);
-    if (this.#disks.has(to)) throw new StoreError('io', `${to} exists already`, to);
+    if (this.#disks.has(to)) throw new StoreError('io', `${to} already exists`, to);
     this.#disks.set(to, disk);
     this.#disks.delete(from);
   }
@@ -74,7 +74,7 @@ export class MemoryStoreFactory implements StoreFactory {
   valueFiles(location: string): ValueFiles {
     const life = this.#life;
     const change: ChangeDisk = async (apply) => {
-      if (this.#life !== life) throw new StoreError('closed', 'the machine has died', location);
+      if (this.#life !== life) throw new StoreError('closed', 'the simulated machine has crashed', location);
       const store = this.#open.get(location);
       return store === undefined ? apply() : store.changeFile(apply);
     };
@@ -135,7 +135,7 @@ export class MemoryStoreFactory implements StoreFactory {
   #diskToOpen(location: string, createIfMissing: boolean): MemoryDisk {
     const known = this.#disks.get(location);
     if (known !== undefined) return known;
-    if (!createIfMissing) throw new StoreError('not-found', `there is no store at ${location}`, location);
+    if (!createIfMissing) throw new StoreError('not-found', `no store exists at ${location}`, location);
     const made = new MemoryDisk();
     this.#disks.set(location, made);
     return made;
@@ -174,6 +174,6 @@ class MemoryJournalFiles implements JournalFiles {
   }
 
   #mustBeAlive(): void {
-    if (!this.isAlive()) throw new StoreError('closed', 'the machine has died', '');
+    if (!this.isAlive()) throw new StoreError('closed', 'the simulated machine has crashed', '');
   }
 }

@@ -101,7 +101,7 @@ export class MemoryStore implements KeyValueStore {
 
   /** Makes the next write or sync fail. With `applied` it takes effect first, as if only the response were lost. */
   failNextWrite(options: { readonly applied?: boolean } = {}): void {
-    const error = new StoreError('io', `the store at ${this.location} was told to fail`, this.location);
+    const error = new StoreError('io', `injected failure in the store at ${this.location}`, this.location);
     this.#failures.push({ error, applied: options.applied ?? false });
   }
 

@@ -145,7 +145,7 @@ function algorithmOf({ asymmetricKeyType: type }: KeyObject): Pki.AlgorithmIdent
   if (type === 'rsa') {
     return new AlgorithmIdentifier({ algorithmId: ID.rsaWithSha256, algorithmParams: new (asn1().Null)() });
   }
-  throw new BarnabasError('INVALID_CONFIG', `an authority signs with a key of RSA or EC, not ${type ?? 'this one'}`);
+  throw new BarnabasError('INVALID_CONFIG', `The CA key must be RSA or EC, not ${type ?? 'an unknown type'}`);
 }
 
 function nameOf(commonName: string): Pki.RelativeDistinguishedNames {

@@ -51,7 +51,7 @@ export class KerberosAcceptor {
       return this.#accept(token);
     } catch (error) {
       if (error instanceof BarnabasError) throw error;
-      throw refused('the client sent no Kerberos ticket that can be read');
+      throw refused('The client sent no readable Kerberos ticket');
     }
   }
 
@@ -64,7 +64,7 @@ export class KerberosAcceptor {
     const authenticator = new DerFields(opened(sessionKey, USAGE.authenticator, sealed), 2);
     const [principal, realm] = [nameOf(ticket.raw(3)), ticket.text(2)];
     if (nameOf(authenticator.raw(2)) !== principal || authenticator.text(1) !== realm) {
-      throw refused('the ticket belongs to another client');
+      throw refused('The Kerberos ticket belongs to another client');
     }
     this.#checkTimes(ticket, authenticator);
     checkWay(ticket, realm, ticketFields.text(1));
@@ -86,13 +86,13 @@ export class KerberosAcceptor {
     const own = keytab.entries().filter((entry) => entry.principal === service && entry.realm === realm);
     if (own.length === 0 || service.split('/')[0] !== serviceName) {
       throw refused(
-        `this server has no key for ${service}@${realm}: add it to the keytab, or check the client’s names`,
+        `This server has no key for ${service}@${realm}. Add it to the keytab, or check the service name and realm that the client uses.`,
       );
     }
     const ofType = own.filter((entry) => entry.type === type);
     if (ofType.length === 0) {
       throw refused(
-        `the keytab has no key of the ticket’s encryption type ${type} for ${service}; ${ENCRYPTION_TYPES.join(', ')} are taken`,
+        `The keytab has no key for ${service} with the ticket's encryption type ${type}. Supported types: ${ENCRYPTION_TYPES.join(', ')}`,
       );
     }
     // Old keytabs store only the low byte of the key version.
@@ -105,19 +105,19 @@ export class KerberosAcceptor {
       }
     }
     throw refused(
-      `the ticket for ${service} was made with another key than the keytab’s: renew the ticket, or the keytab`,
+      `The ticket for ${service} was encrypted with a key that is not in the keytab. Renew the ticket or update the keytab.`,
     );
   }
 
   #checkTimes(ticket: DerFields, authenticator: DerFields): void {
     const now = this.options.now();
-    if (now > ticket.time(7) + SKEW_MS) throw refused('the Kerberos ticket has expired: get a new one with kinit');
+    if (now > ticket.time(7) + SKEW_MS) throw refused('The Kerberos ticket has expired. Get a new one with kinit.');
     const startsAt = ticket.time(ticket.has(6) ? 6 : 5);
     if (now < startsAt - SKEW_MS || (ticket.flags(0) & INVALID) !== 0) {
-      throw refused('the Kerberos ticket is not valid yet');
+      throw refused('The Kerberos ticket is not valid yet');
     }
     if (Math.abs(now - authenticator.time(5)) > SKEW_MS) {
-      throw refused('the clocks of client and server differ by more than five minutes');
+      throw refused('Clock skew too great: the client and server clocks differ by more than five minutes');
     }
   }
 
@@ -128,7 +128,8 @@ export class KerberosAcceptor {
       this.#seen.delete(old);
     }
     const id = createHash('sha256').update(sealed).digest('base64');
-    if (this.#seen.has(id)) throw refused('the Kerberos ticket was replayed: each login needs a message of its own');
+    if (this.#seen.has(id))
+      throw refused('The Kerberos ticket was replayed. Each authentication requires a new authenticator.');
     // After this time, the clock skew check rejects the authenticator anyway.
     this.#seen.set(id, Math.max(madeAt, now) + SKEW_MS);
   }
@@ -162,7 +163,7 @@ export class Wrapping {
     const length = this.key.checksumBytes;
     const isWrapped = message.length >= HEADER_BYTES + length && message.readUInt16BE(0) === 0x0504;
     if (!isWrapped || message.readUInt8(2) !== 0 || message.readUInt16BE(4) !== length) {
-      throw refused('the client’s answer is not signed with its Kerberos ticket');
+      throw refused("The client's response is not signed with the key of its Kerberos ticket");
     }
     const body = message.subarray(HEADER_BYTES);
     // Undo the rotation, which may have moved trailing bytes to the front.
@@ -172,7 +173,7 @@ export class Wrapping {
     const header = Buffer.from(message.subarray(0, HEADER_BYTES));
     header.fill(0, 4, 8);
     if (timingSafeEqual(this.key.checksum(USAGE.initiatorSeal, Buffer.concat([text, header])), signature)) return text;
-    throw refused('the client’s answer is not signed with its Kerberos ticket');
+    throw refused("The client's response is not signed with the key of its Kerberos ticket");
   }
 }
 
@@ -188,7 +189,7 @@ function headerOf(flags: number): Buffer {
 function withoutHeader(token: Buffer): Buffer {
   const content = readOne(token, GSS_TOKEN);
   const start = Buffer.concat([KERBEROS, REQUEST]);
-  if (!content.subarray(0, start.length).equals(start)) throw new RangeError('another mechanism of GSSAPI');
+  if (!content.subarray(0, start.length).equals(start)) throw new RangeError('unsupported GSSAPI mechanism');
   return content.subarray(start.length);
 }
 
@@ -201,7 +202,7 @@ function opened(key: KerberosKey, usage: number, message: Buffer): Buffer {
   try {
     return key.decrypt(usage, message);
   } catch {
-    throw refused('the client does not have the key of its ticket');
+    throw refused('The client does not have the session key of its Kerberos ticket');
   }
 }
 
@@ -214,7 +215,7 @@ function nameOf(bytes: Buffer): string {
 function checkWay(ticket: DerFields, realm: string, ownRealm: string): void {
   if (realm === ownRealm || (ticket.flags(0) & TRANSIT_CHECKED) !== 0) return;
   if (new DerFields(ticket.raw(4)).octets(1).length === 0) return;
-  throw refused(`no KDC vouches for the realms between ${realm} and ${ownRealm}`);
+  throw refused(`No KDC has checked the transited realms between ${realm} and ${ownRealm}`);
 }
 
 /** The GSSAPI flags are stored in the checksum field, after the channel binding hash (RFC 4121, section 4.1.1). */

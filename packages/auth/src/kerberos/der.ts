@@ -16,13 +16,13 @@ export function readAll(bytes: Buffer): DerValue[] {
     const tag = bytes.readUInt8(at);
     let length = bytes.readUInt8(at + 1);
     at += 2;
-    if (length > 0x84 || length === 0x80) throw new RangeError('no length of DER');
+    if (length > 0x84 || length === 0x80) throw new RangeError('invalid DER length');
     if (length > 0x80) {
       const size = length - 0x80;
       length = bytes.readUIntBE(at, size);
       at += size;
     }
-    if (at + length > bytes.length) throw new RangeError('a value ends too early');
+    if (at + length > bytes.length) throw new RangeError('truncated DER value');
     values.push({ tag, content: bytes.subarray(at, at + length) });
     at += length;
   }
@@ -32,7 +32,7 @@ export function readAll(bytes: Buffer): DerValue[] {
 /** Reads exactly one value, which must have this tag. */
 export function readOne(bytes: Buffer, tag: number): Buffer {
   const [value, ...rest] = readAll(bytes);
-  if (value?.tag !== tag || rest.length > 0) throw new RangeError(`a value with the tag ${tag} is expected`);
+  if (value?.tag !== tag || rest.length > 0) throw new RangeError(`expected a value with tag ${tag}`);
   return value.content;
 }
 
@@ -79,7 +79,7 @@ export class DerFields {
   time(field: number): number {
     const text = readOne(this.raw(field), TAG.time).toString('latin1');
     const time = Date.parse(text.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z'));
-    if (Number.isNaN(time)) throw new RangeError('no time');
+    if (Number.isNaN(time)) throw new RangeError('invalid time');
     return time;
   }
 }

@@ -42,7 +42,7 @@ export class KerberosKey {
     private readonly bytes: Buffer,
   ) {
     const known = TYPES.get(type);
-    if (known?.keyBytes !== bytes.length) throw new RangeError(`no key of a type that is taken: ${type}`);
+    if (known?.keyBytes !== bytes.length) throw new RangeError(`invalid or unsupported key of encryption type ${type}`);
     this.#type = known;
   }
 
@@ -62,11 +62,11 @@ export class KerberosKey {
 
   decrypt(usage: number, message: Buffer): Buffer {
     const length = message.length - this.#type.macBytes;
-    if (length < BLOCK) throw new RangeError('too short to be encrypted');
+    if (length < BLOCK) throw new RangeError('the ciphertext is too short');
     const ciphertext = message.subarray(0, length);
     const whole = decryptCts(this.#derived(usage, 0xaa), ciphertext);
     if (!timingSafeEqual(this.#proof(usage, whole, ciphertext), message.subarray(length))) {
-      throw new RangeError('encrypted with another key');
+      throw new RangeError('the ciphertext was encrypted with a different key');
     }
     return whole.subarray(BLOCK);
   }

@@ -33,7 +33,10 @@ export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): S
       }
       if (!hasOffered) return offer(ticket);
       if (ticket.wrapping.unwrap(message)[0] !== LAYERS[0]) {
-        throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'the client wants a security layer of GSSAPI: use TLS');
+        throw new BarnabasError(
+          'SASL_AUTHENTICATION_FAILED',
+          'The client requested a GSSAPI security layer, which is not supported. Use TLS.',
+        );
       }
       const user = names.userOf(ticket.principal, ticket.realm);
       return { message: NOTHING, isDone: true, identity: { principal: `User:${user}`, isValid: () => true } };

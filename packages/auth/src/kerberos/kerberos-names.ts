@@ -43,7 +43,7 @@ export class KerberosNames {
     }
     throw new BarnabasError(
       'SASL_AUTHENTICATION_FAILED',
-      `no rule of sasl.kerberos.principal.to.local.rules makes a user of ${principal}@${realm}`,
+      `No rule in sasl.kerberos.principal.to.local.rules maps ${principal}@${realm} to a user`,
     );
   }
 
@@ -87,6 +87,6 @@ function parse(text: string): readonly Rule[] {
 function malformed(part: string): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `sasl.kerberos.principal.to.local.rules must be DEFAULT or RULE:[n:format](pattern)s/from/to/, separated by commas: "${part}" is not`,
+    `Invalid rule "${part}" in sasl.kerberos.principal.to.local.rules: expected a comma-separated list of DEFAULT or RULE:[n:format](pattern)s/from/to/`,
   );
 }

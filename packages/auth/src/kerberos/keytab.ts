@@ -53,9 +53,9 @@ function readKeytab(file: string): readonly KeytabEntry[] {
     const entries = bytes.length < 2 || bytes.readUInt16BE(0) !== FORMAT ? [] : parse(bytes);
     if (entries.length > 0) return entries;
   } catch {
-    throw unusable('is damaged: make it again with kadmin’s ktadd');
+    throw unusable('is damaged. Recreate it with the kadmin command ktadd.');
   }
-  throw unusable('holds no key: make one with kadmin’s ktadd');
+  throw unusable('contains no key. Add one with the kadmin command ktadd.');
 }
 
 function parse(bytes: Buffer): KeytabEntry[] {
@@ -75,7 +75,7 @@ function readEntry(bytes: Buffer): KeytabEntry {
   const counted = (): Buffer => {
     const length = bytes.readUInt16BE(at);
     at += 2 + length;
-    if (at > bytes.length) throw new RangeError('an entry ends too early');
+    if (at > bytes.length) throw new RangeError('truncated keytab entry');
     return bytes.subarray(at - length, at);
   };
   const realm = counted().toString('utf8');
@@ -91,4 +91,4 @@ function readEntry(bytes: Buffer): KeytabEntry {
   return { principal: components.join('/'), realm, version: version || shortVersion, type, key };
 }
 
-const unusable = (why: string): BarnabasError => new BarnabasError('INVALID_CONFIG', `the keytab ${why}`);
+const unusable = (why: string): BarnabasError => new BarnabasError('INVALID_CONFIG', `The keytab ${why}`);

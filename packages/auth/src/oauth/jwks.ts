@@ -67,8 +67,8 @@ function readKey(value: unknown): VerificationKey | string {
   const { kty, kid, use, key_ops: operations, alg } = jwk;
   const name = `key ${typeof kid === 'string' ? JSON.stringify(kid) : 'without a kid'}`;
   if (kty === 'oct') return `${name} is a shared secret`;
-  if ((use ?? 'sig') !== 'sig') return `${name} is not for signatures`;
-  if (Array.isArray(operations) && !operations.includes('verify')) return `${name} is not for verifying`;
+  if ((use ?? 'sig') !== 'sig') return `${name} is not a signing key`;
+  if (Array.isArray(operations) && !operations.includes('verify')) return `${name} does not allow the verify operation`;
   try {
     const key = createPublicKey({ key: jwk as JsonWebKey, format: 'jwk' });
     const { modulusLength: bits = MIN_RSA_BITS } = key.asymmetricKeyDetails ?? {};
@@ -79,6 +79,6 @@ function readKey(value: unknown): VerificationKey | string {
       key,
     };
   } catch (error) {
-    return `${name} of type ${JSON.stringify(kty)} is not understood (${error instanceof Error ? error.message : String(error)})`;
+    return `${name} of type ${JSON.stringify(kty)} cannot be imported (${error instanceof Error ? error.message : String(error)})`;
   }
 }

@@ -98,7 +98,7 @@ export class OauthBearerMechanism {
     this.#readAt = this.#now();
     try {
       const read = new JwkSet(await load(this.options.jwksUrl));
-      if (read.isEmpty) throw new Error(`no key of it can be used: ${read.problems.join('; ') || 'it is empty'}`);
+      if (read.isEmpty) throw new Error(`the JWK set has no usable key: ${read.problems.join('; ') || 'it is empty'}`);
       this.#keys = read;
     } catch (error) {
       this.#problem = error;
@@ -113,7 +113,7 @@ export class OauthBearerMechanism {
 async function load(url: string): Promise<string> {
   if (!/^https?:/.test(url)) return readTextFile(url.startsWith('file:') ? new URL(url) : url);
   const response = await fetch(url, { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) });
-  if (!response.ok) throw new Error(`${url} answers ${response.status}`);
+  if (!response.ok) throw new Error(`${url} responded with HTTP ${response.status}`);
   return await response.text();
 }
 
@@ -126,5 +126,5 @@ function texts(value: unknown): readonly string[] {
 /** Not an authentication failure: the token may be valid, but this node cannot verify it. */
 function notReadable(error: unknown): BarnabasError {
   const text = error instanceof Error ? error.message : String(error);
-  return new BarnabasError('BROKER_NOT_AVAILABLE', `the keys that tokens are checked with cannot be read: ${text}`);
+  return new BarnabasError('BROKER_NOT_AVAILABLE', `Cannot load the keys for verifying tokens (JWKS): ${text}`);
 }

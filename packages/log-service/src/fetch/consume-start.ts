@@ -18,7 +18,8 @@ export interface Extent {
 export function checkConsume(request: v1.ConsumeRequest, topic: ReadTopic): readonly number[] {
   const { partitions, maxRecords, start, positions } = request;
   if (maxRecords < 0) throw invalid('max_records must not be negative');
-  if (new Set(partitions).size !== partitions.length) throw invalid('a partition is named once');
+  if (new Set(partitions).size !== partitions.length)
+    throw invalid('partitions must not list a partition more than once');
   checkStart(start?.position);
   if (positions !== undefined) checkPositions(request, positions, topic);
   for (const partition of [...partitions, ...(positions?.partitions ?? []).map((each) => each.partition)]) {
@@ -32,7 +33,9 @@ export function checkConsume(request: v1.ConsumeRequest, topic: ReadTopic): read
 function checkStart(position: v1.StartPosition['position']): void {
   if (position?.$case === 'timestampMs' && position.timestampMs < 0) throw invalid('timestamp_ms must not be negative');
   if (position?.$case === 'offset' && position.offset < 0) {
-    throw new BarnabasError('OFFSET_OUT_OF_RANGE', 'an offset is 0 or more', { offset: position.offset });
+    throw new BarnabasError('OFFSET_OUT_OF_RANGE', 'The start offset must not be negative', {
+      offset: position.offset,
+    });
   }
 }
 
@@ -47,9 +50,11 @@ function checkPositions(request: v1.ConsumeRequest, positions: v1.ConsumePositio
   checkStart(positions.defaultStart?.position);
   const [wanted, seen] = [new Set(request.partitions), new Set<number>()];
   for (const { partition, offset } of positions.partitions) {
-    if (seen.has(partition)) throw invalid(`positions lists partition ${partition} twice: list it once`);
+    if (seen.has(partition)) throw invalid(`positions lists partition ${partition} twice. List each partition once.`);
     if (wanted.size > 0 && !wanted.has(partition)) {
-      throw invalid(`positions lists partition ${partition}, which is not in partitions: add it there or remove it`);
+      throw invalid(
+        `positions lists partition ${partition}, which is not in partitions. Add it to partitions or remove its position.`,
+      );
     }
     checkStart({ $case: 'offset', offset });
     seen.add(partition);

@@ -220,7 +220,7 @@ export class ConsumeStream {
     const partitions = readings.map(({ partition }) => partition);
     const lookup = { topic, topicId: this.#topicId, partitions, start, stopAtEnd, isolationLevel, rack };
     findExtents(this.#log, { ...lookup, resumed: this.#resumed, timeoutMs: this.#waitMs }, (partition, found) =>
-      this.#guarded(() => this.#found(present(this.#readings.get(partition), 'the partition asked for'), found)),
+      this.#guarded(() => this.#found(present(this.#readings.get(partition), 'the requested partition'), found)),
     ).catch((error: unknown) => this.#fail(error));
   }
 
@@ -321,7 +321,7 @@ export class ConsumeStream {
     const { topic } = this.#request;
     const { topicId, partitionCount } = this.#log.topic(topic);
     if (topicId !== this.#topicId) {
-      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic} has been deleted`, { topic });
+      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has been deleted`, { topic });
     }
     this.#addNewPartitions(partitionCount);
     this.#retry();

@@ -77,7 +77,7 @@ export class FetchStream {
         }
         return this.#reads.grant(request.credit.bytes);
       case undefined:
-        throw invalid('a message subscribes, unsubscribes or grants credit');
+        throw invalid('A fetch stream message must subscribe, unsubscribe or grant credit');
     }
   }
 
@@ -85,9 +85,10 @@ export class FetchStream {
   #subscribe(request: v1.FetchSubscribe): void {
     const { subscriptionId: id, topic } = request;
     const { maxSubscriptions } = this.#log.limits;
-    if (this.#subscriptions.has(id)) throw invalid(`subscription ${id} is in use on this stream: choose another id`);
+    if (this.#subscriptions.has(id))
+      throw invalid(`Subscription id ${id} is already in use on this stream. Choose another id.`);
     if (this.#subscriptions.size >= maxSubscriptions) {
-      throw invalid(`a fetch stream has at most ${maxSubscriptions} subscriptions`);
+      throw invalid(`A fetch stream can have at most ${maxSubscriptions} subscriptions`);
     }
     const subscription: Subscription = { topic, read: undefined };
     this.#subscriptions.set(id, subscription);
@@ -180,9 +181,13 @@ export function endedMessage(subscriptionId: number, why: Partial<v1.FetchRespon
 
 function checkRange({ offset, maxBytes, minBytes, maxWaitMs }: v1.FetchSubscribe): void {
   if (offset < 0) {
-    throw new BarnabasError('OFFSET_OUT_OF_RANGE', 'an offset is 0 or more: ListOffsets tells where to begin', {
-      offset,
-    });
+    throw new BarnabasError(
+      'OFFSET_OUT_OF_RANGE',
+      'The fetch offset must not be negative. Use ListOffsets to find a start offset.',
+      {
+        offset,
+      },
+    );
   }
   if (maxBytes < 0 || minBytes < 0 || maxWaitMs < 0) {
     throw invalid('max_bytes, min_bytes and max_wait_ms must not be negative');

@@ -20,12 +20,12 @@ export async function listOffsets(
   context: Pick<CallContext, 'timeoutMs'>,
 ): Promise<v1.ListOffsetsResponse> {
   if (entries.length > MAX_ENTRIES) {
-    throw new BarnabasError('INVALID_REQUEST', `at most ${MAX_ENTRIES} offsets can be asked for at once`);
+    throw new BarnabasError('INVALID_REQUEST', `A request can list at most ${MAX_ENTRIES} offsets`);
   }
   const found: v1.ListOffsetsResult[] = [];
   const lookup = { entries, isolationLevel, rack: '', timeoutMs: timeToTry(context) };
   await log.findOffsets(lookup, (index, result) => {
     found[index] = result;
   });
-  return { results: entries.map((_, index) => present(found[index], 'an answer to each entry')) };
+  return { results: entries.map((_, index) => present(found[index], 'a result for each entry')) };
 }

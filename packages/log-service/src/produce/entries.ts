@@ -25,11 +25,15 @@ const RECORD_OVERHEAD_BYTES = 64;
 export function checkRequest(request: v1.ProduceRequest, { maxRequestBytes, maxRecords }: RequestLimits): number {
   const { entries, timeoutMs, acks } = request;
   if (v1.Acks[acks] === undefined) {
-    throw new BarnabasError('INVALID_REQUIRED_ACKS', 'acks is one of ALL, LEADER and NONE');
+    throw new BarnabasError('INVALID_REQUIRED_ACKS', 'acks must be ALL, LEADER or NONE');
   }
-  if (entries.length === 0) throw new BarnabasError('INVALID_REQUEST', 'a produce request has at least one entry');
+  if (entries.length === 0)
+    throw new BarnabasError('INVALID_REQUEST', 'A produce request must have at least one entry');
   if (entries.length > MAX_ENTRIES) {
-    throw new BarnabasError('INVALID_REQUEST', `a produce request has at most ${MAX_ENTRIES} entries: split it`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A produce request can have at most ${MAX_ENTRIES} entries. Split the request.`,
+    );
   }
   if (timeoutMs < 0) throw new BarnabasError('INVALID_REQUEST', 'timeout_ms must not be negative');
   let bytes = 0;
@@ -41,14 +45,14 @@ export function checkRequest(request: v1.ProduceRequest, { maxRequestBytes, maxR
   if (maxRecords !== undefined && records > maxRecords) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `a request of ${records} records has more than this node's barnabas.request.max.records (${maxRecords}): split it`,
+      `The request has ${records} records, which exceeds this node's barnabas.request.max.records (${maxRecords}). Split the request.`,
       { records, maxRecords },
     );
   }
   if (bytes > maxRequestBytes) {
     throw new BarnabasError(
       'RECORD_LIST_TOO_LARGE',
-      `a request of ${bytes} bytes is larger than this node's socket.request.max.bytes (${maxRequestBytes} bytes): split it`,
+      `The request has ${bytes} bytes, which exceeds this node's socket.request.max.bytes (${maxRequestBytes} bytes). Split the request.`,
       { bytes, maxRequestBytes },
     );
   }
@@ -114,9 +118,9 @@ export function placeOf({ keys }: WriteCondition, records: readonly v1.Record[])
 export function checkCondition({ expectedEndOffset, keys }: WriteCondition): void {
   const problem =
     expectedEndOffset === undefined && keys.length === 0
-      ? 'a conditional append names an end offset or a key: without either send the batch or the records alone'
+      ? 'A conditional append must specify an end offset or a key. For an unconditional append, send the batch or records without a condition.'
       : keys.length > MAX_KEYS
-        ? `a condition has at most ${MAX_KEYS} keys`
+        ? `A condition can have at most ${MAX_KEYS} keys`
         : undefined;
   if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
 }

@@ -188,7 +188,7 @@ function timeoutOf({ timeoutMs }: v1.ProduceRequest): number {
 function waitedTooLong(timeoutMs: number): BarnabasError {
   return new BarnabasError(
     'THROTTLING_QUOTA_EXCEEDED',
-    `too many bytes of yours waited to be written for ${timeoutMs} ms (queued.max.request.bytes); nothing of this request was written: wait and retry`,
+    `The request waited ${timeoutMs} ms because too many of this caller's bytes are queued (queued.max.request.bytes). None of it was written. Wait and retry.`,
     { timeoutMs },
   );
 }
@@ -211,22 +211,23 @@ function writePayload(
 ): void {
   switch (payload?.$case) {
     case 'batch':
-      if (payload.batch.length === 0) throw new BarnabasError('INVALID_REQUEST', 'an entry has at least one batch');
+      if (payload.batch.length === 0)
+        throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one batch');
       return writer.appendBatches(entry, payload.batch, terms, receipt);
     case 'records':
       if (payload.records.records.length === 0) {
-        throw new BarnabasError('INVALID_REQUEST', 'an entry has at least one record');
+        throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one record');
       }
       // These records would be written outside the transaction: immediately visible, and impossible to abort.
       if (terms.transactionalId !== '') {
         throw new BarnabasError(
           'INVALID_REQUEST',
-          'records are no part of a transaction here: send them with TransactionService/Transact, or as transactional batches',
+          'This RPC cannot write individual records in a transaction. Use TransactionService/Transact, or send transactional batches.',
         );
       }
       return writer.appendRecords(entry, payload.records.records, terms, receipt);
     default:
-      throw new BarnabasError('INVALID_REQUEST', 'an entry carries either a batch or records');
+      throw new BarnabasError('INVALID_REQUEST', 'An entry must contain either a batch or records');
   }
 }
 
@@ -243,6 +244,6 @@ function fillsItsBuffer({ entries }: v1.ProduceRequest): boolean {
 }
 
 function internal(topic: string): BarnabasError {
-  const why = `topic ${topic} is internal, and what clients wrote there would be taken for the truth: use another`;
+  const why = `Cannot produce to topic ${topic}: it is an internal topic that holds cluster state. Use another topic.`;
   return new BarnabasError('INVALID_TOPIC_EXCEPTION', why, { topic });
 }

@@ -82,7 +82,8 @@ export class ProduceStreamSession {
 
   #receive({ correlationId, request, answerEarly }: v1.ProduceStreamRequest): void {
     try {
-      if (request === undefined) throw new BarnabasError('INVALID_REQUEST', 'a message carries a request');
+      if (request === undefined)
+        throw new BarnabasError('INVALID_REQUEST', 'A produce stream message must contain a request');
       this.#parts.intake.check(request);
       this.#submit(correlationId, request, answerEarly);
     } catch (caught) {

@@ -116,7 +116,9 @@ export class WriteBudget {
   given(bytes: number): void {
     this.#taken -= 1;
     this.#used -= bytes;
-    assert(this.#used >= 0 && this.#taken >= 0, 'B1: no more is given back than was taken', { used: this.#used });
+    assert(this.#used >= 0 && this.#taken >= 0, 'B1: released bytes must not exceed acquired bytes', {
+      used: this.#used,
+    });
     if (this.#taken === 0) this.#becomeEmpty();
     for (const share of this.#held) share.update();
   }
@@ -284,7 +286,7 @@ export class StreamShare implements ByteAccount {
 function throttled(used: number, totalBytes: number): BarnabasError {
   return new BarnabasError(
     'THROTTLING_QUOTA_EXCEEDED',
-    `too many bytes wait to be written: ${used} of yours, and queued.max.request.bytes of this node is ${totalBytes}: wait and retry, or produce over ProduceStream`,
+    `Too many bytes are queued for writing: this caller has ${used} queued, and this node's queued.max.request.bytes is ${totalBytes}. Wait and retry, or use ProduceStream.`,
     { used, totalBytes },
   );
 }

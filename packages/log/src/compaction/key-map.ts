@@ -42,11 +42,11 @@ export class KeyMap {
     const slot = this.#find(hash);
     const before = this.#offsets[slot] ?? 0;
     if (before === 0) {
-      assert(this.#size < this.#slots - 1, 'a full map takes no key');
+      assert(this.#size < this.#slots - 1, 'the key map must have a free slot');
       for (let word = 0; word < WORDS; word++) this.#hashes[slot * WORDS + word] = hash.readUInt32LE(word * 4);
       this.#size++;
     }
-    assert(offset + 1 > before, 'offsets of a key grow', { offset });
+    assert(offset + 1 > before, 'the offsets of a key must increase', { offset });
     this.#offsets[slot] = offset + 1;
   }
 

@@ -425,7 +425,8 @@ async function readTurn(
   for (const entry of entries) {
     const { kind, offset: at } = keyOf(entry);
     if (kind === 'segmentEnd') continue;
-    if (at !== nextOffset) throw new CorruptEntry(nextOffset, `no batch is stored there, but one at ${at}`);
+    if (at !== nextOffset)
+      throw new CorruptEntry(nextOffset, `the batch is missing, and the next stored batch is at offset ${at}`);
     const { header, bytes: batch } = batchOf(entry, at);
     bytes += batch.length;
     if (!header.isControl && !isAborted(header)) {
@@ -439,6 +440,7 @@ async function readTurn(
     nextOffset = header.lastOffset + 1;
     if (keys.isFull) break;
   }
-  if (bytes === 0) throw new CorruptEntry(nextOffset, `no batch is stored there, but the log ends at ${to} or later`);
+  if (bytes === 0)
+    throw new CorruptEntry(nextOffset, `the batch is missing, although the log end offset is at least ${to}`);
   return { nextOffset, bytes };
 }

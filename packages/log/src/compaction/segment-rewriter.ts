@@ -97,7 +97,10 @@ export class SegmentRewriter {
       const { kind, offset } = keyOf(entry);
       if (kind === 'segmentEnd') continue;
       if (offset !== this.#position)
-        throw new CorruptEntry(this.#position, `no batch is stored there, but one at ${offset}`);
+        throw new CorruptEntry(
+          this.#position,
+          `the batch is missing, and the next stored batch is at offset ${offset}`,
+        );
       const { header, bytes } = batchOf(entry, offset);
       this.bytesRead += bytes.length;
       this.#position = header.lastOffset + 1;
@@ -116,7 +119,7 @@ export class SegmentRewriter {
     await writes.flush();
     this.bytesWritten += writes.bytes;
     if (this.#position === start)
-      throw new CorruptEntry(this.#position, 'no batch is stored there, but its segment goes on');
+      throw new CorruptEntry(this.#position, 'the batch is missing, although its segment extends past it');
   }
 
   /** The segment's current summary. Its end offset never changes. */

@@ -20,7 +20,7 @@ export function checkCondition({ endOffset, keys }: AppendCondition, view: Condi
   keys.forEach(({ key, lastOffset }, keyIndex) => {
     const actual = view.lastOffsetOf(key);
     if (actual === undefined) {
-      throw refusal('LEADER_NOT_AVAILABLE', 'the last record of a key is still being looked up: try again');
+      throw refusal('LEADER_NOT_AVAILABLE', 'The key lookup for this conditional append is still in progress. Retry.');
     }
     // The record that the client saw may be gone: a tombstone after delete.retention.ms, anything after retention.
     const isGone = actual < lastOffset && lastOffset < view.prunedBelow;
@@ -29,10 +29,11 @@ export function checkCondition({ endOffset, keys }: AppendCondition, view: Condi
 }
 
 function conflict(expectedOffset: number, actualOffset: number, keyIndex?: number): BarnabasError {
-  const what = keyIndex === undefined ? 'the log ends at' : `the last record of key ${keyIndex} of the condition is at`;
+  const what =
+    keyIndex === undefined ? 'the log end offset is' : `the last record of condition key ${keyIndex} is at offset`;
   return refusal(
     'APPEND_CONFLICT',
-    `${what} ${actualOffset}, not ${expectedOffset}: read what has come, decide again`,
+    `Conditional append failed: ${what} ${actualOffset}, not ${expectedOffset}. Read the new records, then retry with an updated condition.`,
     { actualOffset, expectedOffset, ...(keyIndex === undefined ? {} : { keyIndex }) },
   );
 }

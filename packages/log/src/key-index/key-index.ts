@@ -160,7 +160,7 @@ export class KeyIndex {
   async stop(): Promise<void> {
     this.#hasGivenUp = false;
     const isWhole = this.#isOpen && this.#failure === undefined;
-    this.#fail(new BarnabasError('KAFKA_STORAGE_ERROR', 'the key index is closed'));
+    this.#fail(new BarnabasError('KAFKA_STORAGE_ERROR', 'The key index is closed'));
     await this.#running;
     // If the mark is not saved, the next open reindexes more but misses nothing.
     if (isWhole && this.#indexedTo > this.#mark) await this.#moveMark().catch(() => undefined);
@@ -230,7 +230,7 @@ export class KeyIndex {
       });
       for (const batch of result.batches) addEntries(batch, added);
       ({ nextOffset } = result);
-      if (nextOffset === offset) throw new Error(`nothing can be read at ${offset}`);
+      if (nextOffset === offset) throw new Error(`Cannot read a batch at offset ${offset}`);
     }
     const firstStretch = stretchOf(logStartOffset);
     await this.parts.store.use(async (store) => {
@@ -251,7 +251,9 @@ export class KeyIndex {
     const isLogs = error instanceof BarnabasError;
     if (isLogs || this.#failures >= MAX_FAILURES) {
       this.#hasGivenUp = true;
-      this.#fail(new BarnabasError('KAFKA_STORAGE_ERROR', 'the key index cannot be kept', undefined, { cause: error }));
+      this.#fail(
+        new BarnabasError('KAFKA_STORAGE_ERROR', 'Failed to maintain the key index', undefined, { cause: error }),
+      );
       return;
     }
     await this.#removeEntries().catch(this.parts.onFailure);

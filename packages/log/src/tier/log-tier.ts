@@ -167,7 +167,10 @@ export class StoredLogTier implements LogTier {
       if (baseOffset <= end && endOffset > end && isOurs) end = endOffset;
     }
     if (end < wanted) {
-      throw new BarnabasError('KAFKA_STORAGE_ERROR', `this broker's remote store has no object with offset ${end}`);
+      throw new BarnabasError(
+        'KAFKA_STORAGE_ERROR',
+        `This broker's remote storage has no object that contains offset ${end}`,
+      );
     }
     this.#hasDeclined = false;
   }
@@ -256,7 +259,10 @@ export class StoredLogTier implements LogTier {
     const segment = holding(await this.#known(remote)) ?? holding(await this.#refreshed(remote));
     if (segment === undefined) {
       const name = nameOf(this.parts.log);
-      throw new BarnabasError('KAFKA_STORAGE_ERROR', `the remote store has no object with offset ${offset} of ${name}`);
+      throw new BarnabasError(
+        'KAFKA_STORAGE_ERROR',
+        `Remote storage has no object that contains offset ${offset} of ${name}`,
+      );
     }
     const batches: Buffer[] = [];
     let nextOffset = offset;
@@ -300,7 +306,7 @@ export class StoredLogTier implements LogTier {
     if (this.parts.remote !== undefined) return this.parts.remote;
     throw new BarnabasError(
       'KAFKA_STORAGE_ERROR',
-      `${nameOf(this.parts.log)} has records below offset ${this.local} in a remote store, and this broker has none: set remote.log.storage.location`,
+      `${nameOf(this.parts.log)} has records below offset ${this.local} in remote storage, which is not configured on this broker. Set remote.log.storage.location.`,
     );
   }
 }

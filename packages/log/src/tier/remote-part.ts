@@ -32,7 +32,7 @@ export function decodeRemotePart(encoded: Uint8Array): RemotePart {
   const bytes = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.byteLength);
   const end = decodeSegmentEnd(bytes.subarray(OFFSET_BYTES));
   if (end?.transactions === undefined || end.segments.length === 0) {
-    throw new BarnabasError('CORRUPT_MESSAGE', "the leader's description of its tiered segments is damaged");
+    throw new BarnabasError('CORRUPT_MESSAGE', "The leader's description of its tiered segments is damaged");
   }
   const { segments, epochs, producers, transactions } = end;
   const { open, aborted } = transactions;

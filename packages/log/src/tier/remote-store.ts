@@ -40,20 +40,20 @@ export class RemoteStore implements RemoteSegments {
     const { metrics } = options;
     this.#copied = metrics.counter({
       name: 'barnabas_remote_copy_bytes_total',
-      help: 'Bytes of closed segments copied to the remote store (RemoteCopyBytesPerSec).',
+      help: 'Bytes of closed segments copied to remote storage (RemoteCopyBytesPerSec).',
     });
     this.#fetched = metrics.counter({
       name: 'barnabas_remote_fetch_bytes_total',
-      help: 'Bytes read from the remote store (RemoteFetchBytesPerSec).',
+      help: 'Bytes read from remote storage (RemoteFetchBytesPerSec).',
     });
     this.#calls = metrics.counter({
       name: 'barnabas_remote_requests_total',
-      help: 'Calls of the remote store, by kind (RemoteCopyRequestsPerSec, RemoteFetchRequestsPerSec, RemoteDeleteRequestsPerSec).',
+      help: 'Requests to remote storage, by kind (RemoteCopyRequestsPerSec, RemoteFetchRequestsPerSec, RemoteDeleteRequestsPerSec).',
       labels: ['call'],
     });
     this.#errors = metrics.counter({
       name: 'barnabas_remote_errors_total',
-      help: 'Calls of the remote store that failed, by kind (RemoteCopyErrorsPerSec, RemoteFetchErrorsPerSec, RemoteDeleteErrorsPerSec).',
+      help: 'Failed requests to remote storage, by kind (RemoteCopyErrorsPerSec, RemoteFetchErrorsPerSec, RemoteDeleteErrorsPerSec).',
       labels: ['call'],
     });
   }
@@ -112,7 +112,7 @@ export class RemoteStore implements RemoteSegments {
 
   async #bytes(name: string, from: number, to: number): Promise<Buffer> {
     const bytes = await this.#counted('fetch', () => this.options.objects.read(name, from, to));
-    if (bytes === undefined) throw damaged(name, 'it is not there');
+    if (bytes === undefined) throw damaged(name, 'the object does not exist');
     this.#fetched.add(bytes.length);
     return bytes;
   }
@@ -128,7 +128,7 @@ export class RemoteStore implements RemoteSegments {
     } catch (error) {
       this.#errors.add(1, { call });
       const why = error instanceof Error ? error.message : String(error);
-      throw new BarnabasError('KAFKA_STORAGE_ERROR', `the remote store failed: ${why}`, {}, { cause: error });
+      throw new BarnabasError('KAFKA_STORAGE_ERROR', `Remote storage request failed: ${why}`, {}, { cause: error });
     }
   }
 }
@@ -162,5 +162,5 @@ function batchesFrom({ name }: RemoteSegment, { bytes }: Stretch, offset: number
 }
 
 function damaged(name: string, why: string, cause?: unknown): BarnabasError {
-  return new BarnabasError('KAFKA_STORAGE_ERROR', `${name} in the remote store cannot be read: ${why}`, {}, { cause });
+  return new BarnabasError('KAFKA_STORAGE_ERROR', `Cannot read ${name} from remote storage: ${why}`, {}, { cause });
 }

@@ -45,16 +45,16 @@ export interface Memberships {
 /** Parses an ACL. Throws INVALID_CONFIG with the reason if it is invalid. */
 export function parseRule(key: string, effect: string): AccessRule {
   const refuse = (why: string): never => {
-    throw new BarnabasError('INVALID_CONFIG', `${key} is no access rule: ${why}`);
+    throw new BarnabasError('INVALID_CONFIG', `${key} is not a valid ACL: ${why}`);
   };
   let parts: unknown;
   try {
     parts = JSON.parse(key);
   } catch {
-    return refuse('it is not JSON');
+    return refuse('it is not valid JSON');
   }
   if (!Array.isArray(parts) || parts.length !== 6 || !parts.every((part) => typeof part === 'string' && part !== '')) {
-    return refuse('it must have six texts: resource type, pattern type, name, principal, host, operation');
+    return refuse('it must have six strings: resource type, pattern type, name, principal, host, operation');
   }
   const [resourceType, patternType, resourceName, principal, host, operation] = parts as string[] as [
     ResourceType,
@@ -65,14 +65,14 @@ export function parseRule(key: string, effect: string): AccessRule {
     Operation,
   ];
   const isOneOf = (value: string, all: readonly string[]) =>
-    all.includes(value) || refuse(`${value} is none of ${all.join(', ')}`);
+    all.includes(value) || refuse(`${value} is not one of ${all.join(', ')}`);
   isOneOf(resourceType, RESOURCE_TYPES);
   isOneOf(patternType, PATTERN_TYPES);
   isOneOf(operation, OPERATIONS);
   isOneOf(effect, ['ALLOW', 'DENY']);
-  if (!/^[A-Za-z]+:.+$/.test(principal)) return refuse('a principal is User:name, or User:* for everyone');
+  if (!/^[A-Za-z]+:.+$/.test(principal)) return refuse('the principal must be User:name, or User:* for all users');
   if (resourceType === 'CLUSTER' && resourceName !== CLUSTER_NAME)
-    return refuse(`the cluster is called ${CLUSTER_NAME}`);
+    return refuse(`the cluster resource must be named ${CLUSTER_NAME}`);
   const rule = { resourceType, patternType, resourceName, principal, host, operation, allow: effect === 'ALLOW' };
   // Require the canonical form, so that the same ACL cannot be stored twice.
   return ruleKey(rule) === key ? rule : refuse('it must be written without spaces');
@@ -113,7 +113,7 @@ export class AccessRules {
 
   decide(principal: string, host: string, access: Access, settings: AccessSettings): AccessDecision {
     if (isSuperUser(principal, settings.superUsers)) {
-      return { allowed: true, rule: undefined, reason: `${principal} is one of super.users` };
+      return { allowed: true, rule: undefined, reason: `${principal} is in super.users` };
     }
     const { operation, resourceType, resourceName } = access;
     const rules = this.#about(resourceType, resourceName);
@@ -124,16 +124,16 @@ export class AccessRules {
       principals.includes(rule.principal) && (rule.host === host || rule.host === '*');
     const isFor = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
     const denial = rules.find((rule) => !rule.allow && matches(rule) && isFor(rule));
-    if (denial !== undefined) return { allowed: false, rule: denial, reason: 'a rule denies it' };
+    if (denial !== undefined) return { allowed: false, rule: denial, reason: 'an ACL denies it' };
     const wider = INCLUDED_IN[operation] ?? [];
     const allowance = this.#allowing(access, rules).find(
       (rule) => rule.allow && matches(rule) && (isFor(rule) || wider.includes(rule.operation)),
     );
-    if (allowance !== undefined) return { allowed: true, rule: allowance, reason: 'a rule allows it' };
+    if (allowance !== undefined) return { allowed: true, rule: allowance, reason: 'an ACL allows it' };
     if (rules.length === 0 && settings.openWithoutRules) {
-      return { allowed: true, rule: undefined, reason: 'the resource has no rules (allow.everyone.if.no.acl.found)' };
+      return { allowed: true, rule: undefined, reason: 'the resource has no ACLs (allow.everyone.if.no.acl.found)' };
     }
-    return { allowed: false, rule: undefined, reason: 'no rule allows it' };
+    return { allowed: false, rule: undefined, reason: 'no ACL allows it' };
   }
 
   /** The ACLs that can allow an access: those of the resource, and any broader ones. */

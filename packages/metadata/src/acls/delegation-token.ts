@@ -26,7 +26,7 @@ const FORM = new RegExp(
 
 export const delegationTokenType = string({
   pattern: FORM,
-  allowed: 'a token as owner=…,requester=…,renewers=…;…,issued=…,expires=…,max=…',
+  allowed: 'a token of the form owner=…,requester=…,renewers=…;…,issued=…,expires=…,max=…',
 });
 
 export function formatDelegationToken(token: DelegationToken): string {

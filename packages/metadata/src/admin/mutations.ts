@@ -44,7 +44,7 @@ async function change(changes: readonly Change[], admit: Admit, run: (wanted: un
 const NOTHING_DONE = { topicId: '', partitions: 0, replicationFactor: 0 };
 
 function refusal(waitMs: number): BarnabasError {
-  const why = `too many partitions were created and deleted by this caller (controller_mutation_rate): retry after ${waitMs} ms`;
+  const why = `The caller has exceeded its quota for creating and deleting partitions (controller_mutation_rate). Retry after ${waitMs} ms.`;
   return new BarnabasError('THROTTLING_QUOTA_EXCEEDED', why, { throttleTimeMs: waitMs });
 }
 

@@ -160,7 +160,7 @@ export class ControllerClient {
         // A controller that rejects the call but claims to be the leader is about to step down or to become active.
         this.#target = leader !== undefined && isSame(leader, target) ? undefined : leader;
         if (last || !mayRetry(error, call.repeatable)) throw error;
-        logger.debug('A call to a controller failed and is made again', {
+        logger.debug('Retrying a failed controller call', {
           call: call.what,
           controller: target.id ?? formatAddress(target),
           error: error.errorName,

@@ -29,7 +29,7 @@ export class ControllerDirectory {
   #places: readonly ControllerPlace[];
 
   constructor(seeds: readonly ControllerPlace[]) {
-    assert(seeds.length > 0, 'a node knows at least one controller');
+    assert(seeds.length > 0, 'at least one controller must be known');
     this.#seeds = seeds;
     this.#voters = seeds.filter((seed): seed is QuorumVoter => seed.id !== undefined);
     this.#places = distinct(seeds);
@@ -58,7 +58,7 @@ export class ControllerDirectory {
   /** Selects an address round-robin. `turn` can start at any number. */
   at(turn: number): ControllerPlace {
     const place = this.#places[turn % this.#places.length];
-    assert(place !== undefined, 'a node knows at least one controller');
+    assert(place !== undefined, 'at least one controller must be known');
     return place;
   }
 

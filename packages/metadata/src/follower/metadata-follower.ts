@@ -97,7 +97,7 @@ export class MetadataFollower implements MetadataSource {
 
   /** Adds a publisher, which is notified of each change after those added earlier. Call it before start(). */
   addPublisher(publisher: MetadataPublisher): void {
-    assert(!this.#started, 'publishers are added before the follower starts', { publisher: publisher.name });
+    assert(!this.#started, 'publishers must be added before the follower starts', { publisher: publisher.name });
     this.#publishers.push(publisher);
   }
 
@@ -108,7 +108,7 @@ export class MetadataFollower implements MetadataSource {
   }
 
   stop(): void {
-    this.#end(new BarnabasError('BROKER_NOT_AVAILABLE', 'the node is stopping'));
+    this.#end(new BarnabasError('BROKER_NOT_AVAILABLE', 'The node is shutting down'));
   }
 
   /** Resolves with true when the image satisfies the condition, or with false on timeout. */
@@ -182,7 +182,10 @@ export class MetadataFollower implements MetadataSource {
     this.#leaderless ??= this.options.timers.after(LEADERLESS_MS, () => {
       const stream = this.#stream;
       const place = this.options.controllers.at(this.#next);
-      this.#reconnect(place, new BarnabasError('NOT_CONTROLLER', 'that controller has known no leader for too long'));
+      this.#reconnect(
+        place,
+        new BarnabasError('NOT_CONTROLLER', 'The controller has been without a known leader for too long'),
+      );
       stream?.cancel();
     });
   }
@@ -192,7 +195,7 @@ export class MetadataFollower implements MetadataSource {
     if (this.#clusterId !== '') {
       throw new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
-        `this node belongs to cluster ${this.#clusterId}, but its controllers are those of ${clusterId}: check where it looks for controllers (controller.quorum.voters, controller.quorum.bootstrap.servers)`,
+        `This node belongs to cluster ${this.#clusterId}, but its controllers belong to cluster ${clusterId}. Check controller.quorum.voters and controller.quorum.bootstrap.servers.`,
       );
     }
     this.#clusterId = clusterId;
@@ -211,7 +214,7 @@ export class MetadataFollower implements MetadataSource {
   #replay(batch: internal.MetadataRecordBatch): void {
     if (batch.endOffset <= this.#image.offset) return;
     if (batch.baseOffset !== this.#image.offset) {
-      throw new InvariantError('the metadata log has no gaps', {
+      throw new InvariantError('the metadata log must have no gaps', {
         expected: this.#image.offset,
         got: batch.baseOffset,
       });

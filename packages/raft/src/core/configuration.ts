@@ -73,7 +73,7 @@ export function encodeConfiguration({ voters, learners }: Configuration): Uint8A
   const bytes: number[] = [VERSION];
   const u16 = (value: number): void => void bytes.push((value >>> 8) & 0xff, value & 0xff);
   const text = (value: string): void => {
-    assert(isPlainText(value), 'a directory id or endpoint is short and of ASCII characters', { value });
+    assert(isPlainText(value), 'a directory id or endpoint must be a short ASCII string', { value });
     u16(value.length);
     for (let at = 0; at < value.length; at++) bytes.push(value.charCodeAt(at));
   };

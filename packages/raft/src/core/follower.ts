@@ -55,7 +55,7 @@ export class Follower implements Role {
 
   #hear(leaderId: number): void {
     const { node } = this;
-    assert(node.leaderId === undefined || node.leaderId === leaderId, 'a term has one leader', {
+    assert(node.leaderId === undefined || node.leaderId === leaderId, 'a term must have at most one leader', {
       term: node.term,
       leaderId: node.leaderId,
       other: leaderId,

@@ -146,7 +146,7 @@ export class Followers {
     // Snapshots are large, so do not send one to an unresponsive follower.
     if (!follower.active) return;
     const { snapshot } = this.node.log;
-    assert(snapshot.index > 0, 'a log that does not begin at its beginning has a snapshot');
+    assert(snapshot.index > 0, 'a log whose prefix was removed must have a snapshot');
     follower.awaitSnapshot(snapshot);
     const configuration = this.node.log.configurationAt(snapshot.index);
     this.node.send(follower.member, { type: 'installSnapshot', snapshot, configuration });

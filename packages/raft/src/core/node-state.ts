@@ -72,15 +72,15 @@ export class NodeState implements ReplicaId {
   ) {
     this.id = options.id;
     this.directoryId = options.directoryId;
-    assert(options.heartbeatTicks >= 1, 'a heartbeat takes at least a tick');
-    assert(options.electionTicks > options.heartbeatTicks, 'an election waits for more than one heartbeat');
+    assert(options.heartbeatTicks >= 1, 'the heartbeat interval must be at least one tick');
+    assert(options.electionTicks > options.heartbeatTicks, 'the election timeout must exceed the heartbeat interval');
     this.log = new RaftLog(recovered.snapshot, recovered.entries, recovered.configuration);
     this.persistence = new Persistence(this.id, this.log);
     this.#term = recovered.hardState.term;
     this.#votedFor = recovered.hardState.votedFor;
     this.#votersOf = this.log.configuration;
     this.#voters = this.#votersNow();
-    assert(this.log.lastTerm <= this.#term, 'no entry on disk is from a later term than the term on disk', {
+    assert(this.log.lastTerm <= this.#term, 'no stored entry may have a later term than the stored term', {
       term: this.#term,
       lastTerm: this.log.lastTerm,
     });
@@ -121,7 +121,7 @@ export class NodeState implements ReplicaId {
 
   /** Starts a higher term, either without a vote or with a vote for this node. */
   beginTerm(term: number, votedFor: NodeId | undefined): void {
-    assert(term > this.#term, 'the term never falls', { term, current: this.#term });
+    assert(term > this.#term, 'the term must increase', { term, current: this.#term });
     this.#term = term;
     this.#votedFor = votedFor;
     this.persistence.hardStateChanged({ term, votedFor });
@@ -129,7 +129,7 @@ export class NodeState implements ReplicaId {
 
   voteFor(candidate: NodeId): void {
     if (this.#votedFor === candidate) return;
-    assert(this.#votedFor === undefined, 'a node votes once in a term', { term: this.#term, candidate });
+    assert(this.#votedFor === undefined, 'a node must vote at most once per term', { term: this.#term, candidate });
     this.#votedFor = candidate;
     this.persistence.hardStateChanged({ term: this.#term, votedFor: candidate });
   }

@@ -92,7 +92,7 @@ export class Persistence {
   /** Called when the group is on disk. Returns the node's messages to itself and the snapshot that took effect. */
   stored(): { readonly own: readonly Message[]; readonly snapshot: SnapshotMark | undefined } {
     const group = this.#underWay;
-    assert(group !== undefined, 'a group is under way');
+    assert(group !== undefined, 'a write group must be in flight');
     const own = this.#ownUnderWay;
     this.#underWay = undefined;
     this.#ownUnderWay = [];

@@ -283,7 +283,10 @@ export class RaftCore {
 
   /** Accepts another node as the leader of the current term. */
   #yieldTo(leaderId: NodeId): void {
-    assert(this.#role.name !== 'leader', 'a term has one leader', { term: this.#node.term, other: leaderId });
+    assert(this.#role.name !== 'leader', 'a term must have at most one leader', {
+      term: this.#node.term,
+      other: leaderId,
+    });
     if (this.#role.name !== 'follower') {
       this.#node.leaderId = leaderId;
       this.#become('follower');
@@ -300,7 +303,7 @@ export class RaftCore {
 
   #become(name: RoleName, byTransfer = false): void {
     const legal = LEGAL_TRANSITIONS[this.#role.name].includes(name);
-    assert(legal, 'a role changes as the table allows', { from: this.#role.name, to: name });
+    assert(legal, 'the role transition must be legal', { from: this.#role.name, to: name });
     if (this.#role instanceof Leader) {
       for (const { id } of this.#role.takeProven()) this.#readsLost.push(id);
       this.#readsLost.push(...this.#role.abandonBarriers());

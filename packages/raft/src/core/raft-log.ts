@@ -103,7 +103,7 @@ export class RaftLog {
 
   /** Returns up to about maxBytes of entries starting at an index, and at least one entry if any exists. */
   slice(from: number, maxBytes: number): Entry[] {
-    assert(from >= this.firstIndex, 'entries are sliced only where the log still holds them', { from });
+    assert(from >= this.firstIndex, 'a slice must not start before the first index', { from });
     const first = from - this.#base.index - 1;
     let end = first;
     for (let bytes = 0; end < this.#entries.length; end++) {
@@ -147,7 +147,7 @@ export class RaftLog {
     if (index <= this.#commitIndex) return;
     assert(
       index <= this.lastIndex,
-      'a log reaches as far as the leader knows it to: this one has lost entries that it had acknowledged',
+      'the log must contain every entry that it acknowledged to the leader, but this one has lost entries',
       { index, lastIndex: this.lastIndex },
     );
     this.#commitIndex = index;
@@ -178,7 +178,7 @@ export class RaftLog {
   /** Discards the entries covered by a persisted local snapshot, except for about keepBytes of the newest. */
   compact(mark: SnapshotMark, keepBytes: number): void {
     if (mark.index <= this.#snapshot.index) return;
-    assert(mark.index <= this.#takenIndex && this.holds(mark), 'a snapshot contains only what was applied', {
+    assert(mark.index <= this.#takenIndex && this.holds(mark), 'a snapshot must contain only applied entries', {
       index: mark.index,
     });
     this.#snapshot = mark;
@@ -194,7 +194,7 @@ export class RaftLog {
 
   /** Replaces the whole log with the leader's snapshot. */
   restore(mark: SnapshotMark, configuration: Configuration): void {
-    assert(mark.index > this.#commitIndex, 'a snapshot never takes a log back', {
+    assert(mark.index > this.#commitIndex, 'a restored snapshot must be ahead of the commit index', {
       index: mark.index,
       commitIndex: this.#commitIndex,
     });
@@ -233,7 +233,10 @@ export class RaftLog {
   }
 
   #truncateFrom(index: number): void {
-    assert(index > this.#commitIndex, 'no committed entry is replaced', { index, commitIndex: this.#commitIndex });
+    assert(index > this.#commitIndex, 'a committed entry must not be replaced', {
+      index,
+      commitIndex: this.#commitIndex,
+    });
     this.#entries.length = index - this.#base.index - 1;
     this.#stableIndex = Math.min(this.#stableIndex, index - 1);
     this.#storingIndex = Math.min(this.#storingIndex, index - 1);

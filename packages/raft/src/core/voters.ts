@@ -28,7 +28,7 @@ export class Voters {
   /** The highest value that a majority has reached. */
   reachedByMajority(valueOf: (id: NodeId) => number): number {
     const descending = this.ids.map(valueOf).sort((a, b) => b - a);
-    return present(descending[this.majority - 1], 'value of a majority');
+    return present(descending[this.majority - 1], 'the majority value');
   }
 
   /** The outcome of an election, given the votes so far. */

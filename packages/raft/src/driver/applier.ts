@@ -62,7 +62,7 @@ export class Applier {
   #apply(entries: readonly Entry[]): void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (first === undefined || last === undefined || this.#outdated) return;
-    assert(first.index === this.#applied.index + 1, 'indexes must follow each other', {
+    assert(first.index === this.#applied.index + 1, 'applied indexes must be consecutive', {
       index: first.index,
       applied: this.#applied.index,
     });

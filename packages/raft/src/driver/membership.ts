@@ -76,7 +76,7 @@ export class Membership {
           if (transferringTo !== undefined) return undefined;
           throw new BarnabasError(
             'REQUEST_TIMED_OUT',
-            `node ${target} did not take the lead within an election time-out: see whether it runs and follows`,
+            `Node ${target} did not become leader within the election timeout. Check that it is running and following the leader.`,
             { target },
           );
         }
@@ -179,7 +179,7 @@ export class Membership {
     if (!isMeant(voter, known) || endpoint === undefined || endpoint === known.endpoint) {
       throw new BarnabasError(
         'DUPLICATE_VOTER',
-        `node ${voter.id} is in the quorum already, with directory ${known.directoryId}: remove that one first if its disk is lost`,
+        `Node ${voter.id} is already a voter, with directory id ${known.directoryId}. If that disk is lost, remove the voter first.`,
         { id: known.id, directoryId: known.directoryId },
       );
     }
@@ -208,19 +208,19 @@ export class Membership {
       case 'notLeader':
         return this.ports.notController();
       case 'busy':
-        return invalid('another change of the quorum, or a transfer of its lead, is under way: wait for its end');
+        return invalid('Another quorum change or leadership transfer is in progress. Wait for it to complete.');
       case 'exists':
-        return new BarnabasError('DUPLICATE_VOTER', 'the node is in the quorum already');
+        return new BarnabasError('DUPLICATE_VOTER', 'The node is already a voter');
       case 'unknown':
-        return new BarnabasError('VOTER_NOT_FOUND', 'there is no such voter');
+        return new BarnabasError('VOTER_NOT_FOUND', 'The voter is not in the quorum');
       case 'lastVoter':
-        return invalid('the last voter cannot be removed: add another one first');
+        return invalid('Cannot remove the last voter. Add another voter first.');
       case 'behind':
-        return new BarnabasError('REQUEST_TIMED_OUT', 'the new voter has not caught up');
+        return new BarnabasError('REQUEST_TIMED_OUT', 'The new voter has not caught up');
       case 'itself':
-        return invalid('the node leads already');
+        return invalid('The node is already the leader');
       case 'noOtherVoter':
-        return invalid('there is no other voter to take the lead');
+        return invalid('Cannot transfer leadership: there is no other voter');
     }
   }
 }
@@ -230,14 +230,14 @@ function isMeant({ id, directoryId }: ReplicaKey, member: Member): boolean {
 }
 
 function checkEndpoint(endpoint: string): void {
-  if (endpoint === '' || !isPlainText(endpoint)) throw invalid(`a voter is reached at host:port, not ${endpoint}`);
+  if (endpoint === '' || !isPlainText(endpoint)) throw invalid(`A voter's endpoint must be host:port, not ${endpoint}`);
 }
 
 function notFound({ id, directoryId }: ReplicaKey): BarnabasError {
-  const disk = directoryId === undefined ? '' : ` with directory ${directoryId}`;
+  const disk = directoryId === undefined ? '' : ` with directory id ${directoryId}`;
   return new BarnabasError(
     'VOTER_NOT_FOUND',
-    `no node ${id}${disk} is known here: see that it runs and reaches this node`,
+    `Node ${id}${disk} is unknown to this controller. Check that it is running and can reach this controller.`,
     {
       id,
     },
@@ -247,7 +247,7 @@ function notFound({ id, directoryId }: ReplicaKey): BarnabasError {
 function unknownOutcome(): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
-    'the change of the quorum was not completed in time: describe the quorum to see how far it has come',
+    'The quorum change timed out. Describe the quorum to check its progress.',
   );
 }
 

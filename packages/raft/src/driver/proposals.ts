@@ -54,7 +54,7 @@ export class Proposals {
 function unknownOutcome({ firstIndex, term }: Committed): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
-    'this controller ceased to lead before the change was committed: find out from the new leader whether it was made',
+    'This controller lost leadership before the change was committed. Check with the new leader whether the change was applied.',
     { firstIndex, term },
   );
 }

@@ -252,12 +252,13 @@ export class RaftDriver implements RaftNode {
     if (this.#state !== 'running') return this.#notController();
     if (options.term !== undefined && options.term !== core.status.term) return this.#notController();
     if (core.status.role !== 'leader') return this.#notController();
-    if (commands.length === 0) return new BarnabasError('INVALID_REQUEST', 'a proposal holds at least one command');
+    if (commands.length === 0)
+      return new BarnabasError('INVALID_REQUEST', 'A proposal must contain at least one command');
     const largest = commands.reduce((most, { length }) => Math.max(most, length), 0);
     if (largest > config.maxCommandBytes) {
       return new BarnabasError(
         'MESSAGE_TOO_LARGE',
-        `a metadata change of ${largest} bytes is larger than ${config.maxCommandBytes}: split it`,
+        `A metadata change of ${largest} bytes exceeds the limit of ${config.maxCommandBytes}. Split the change.`,
       );
     }
     // A proposal that exceeds the whole limit is accepted if nothing else is waiting.
@@ -265,7 +266,7 @@ export class RaftDriver implements RaftNode {
     if (waiting > 0 && waiting + bytes > config.maxUncommittedBytes) {
       return new BarnabasError(
         'THROTTLING_QUOTA_EXCEEDED',
-        `${waiting} bytes of metadata changes are waiting to be committed: retry later`,
+        `${waiting} bytes of metadata changes are waiting to be committed. Retry later.`,
       );
     }
     return undefined;
@@ -274,8 +275,9 @@ export class RaftDriver implements RaftNode {
   #notController(): BarnabasError {
     const { leaderId } = this.parts.core.status;
     const endpoint = this.#discovery.voters.find(({ id }) => id === leaderId)?.endpoint;
-    const hint = endpoint === undefined ? 'no leader is known, retry' : `node ${leaderId} at ${endpoint} does`;
-    return new BarnabasError('NOT_CONTROLLER', `this controller does not lead: ${hint}`, { leaderId });
+    const hint =
+      endpoint === undefined ? 'no leader is known. Retry.' : `the leader is node ${leaderId} at ${endpoint}`;
+    return new BarnabasError('NOT_CONTROLLER', `This controller is not the active controller: ${hint}`, { leaderId });
   }
 
   #receive(message: PeerMessage): void {
@@ -436,7 +438,7 @@ export class RaftDriver implements RaftNode {
     const now = `${role} ${leaderId ?? 'none'} ${term}`;
     if (now === this.#loggedLeader) return;
     this.#loggedLeader = now;
-    this.parts.logger.info('the quorum has changed as this node sees it', { raftRole: role, term, leaderId });
+    this.parts.logger.info('Quorum state changed', { raftRole: role, term, leaderId });
   }
 
   #send(message: PeerMessage): void {
@@ -452,7 +454,7 @@ export class RaftDriver implements RaftNode {
     this.#membership.end();
     for (const { done } of this.#held.take()) done.reject(this.#notController());
     this.#proposals.dropOthers(undefined);
-    this.#barriers.dropAll(new BarnabasError('NOT_CONTROLLER', 'this controller has stopped: ask another one'));
+    this.#barriers.dropAll(new BarnabasError('NOT_CONTROLLER', 'This controller has stopped. Use another controller.'));
   }
 
   #fail(error: unknown): void {
@@ -460,9 +462,9 @@ export class RaftDriver implements RaftNode {
     this.#state = 'failed';
     this.#end();
     const cause = error instanceof Error ? error : new Error(String(error));
-    this.parts.logger.error('the metadata quorum node has failed', {
+    this.parts.logger.error('Metadata quorum node failed', {
       error: cause,
-      action: 'look at the error; the process must end and be started again',
+      action: 'check the error, then restart the process',
     });
     this.#fault.reject(cause);
   }

@@ -52,7 +52,9 @@ export class SnapshotMaker {
     for (const record of records) {
       // A record must fit in one message, so it has the same size limit as a command.
       const size = record.length;
-      assert(size <= this.config.maxCommandBytes, 'a record of the image is no larger than a command may be', { size });
+      assert(size <= this.config.maxCommandBytes, 'a snapshot record must not exceed the maximum command size', {
+        size,
+      });
       await writer.add(record);
       if (this.#stopped) return;
     }

@@ -23,9 +23,9 @@ const AFTER_ENTRIES = Buffer.from('f');
 /** Rejects with INVALID_REQUEST if there are other voters, and KAFKA_STORAGE_ERROR if the log is unrecoverable. */
 export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
   const identity = await readIdentity(store);
-  if (identity === undefined) throw damaged('it does not say whose it is');
+  if (identity === undefined) throw damaged('the node identity is missing');
   const snapshot = await store.get(layout.SNAPSHOT_KEY);
-  if (snapshot === undefined) throw damaged('it does not say which snapshot it begins with');
+  if (snapshot === undefined) throw damaged('the snapshot pointer is missing');
   const { mark, configuration } = sound(layout.decodeSnapshotPointer(snapshot), 'the snapshot');
   const { kept, unusable } = await readEntries(store, mark);
   const last = kept.findLast(({ kind }) => isMembershipChange(kind));
@@ -34,7 +34,7 @@ export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
   if (others.length > 0 || voters.length === 0) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `controller ${identity.nodeId} is not the only voter: the others have what it has lost. Take its vote away ("barnabas quorum remove-voter"), and let it join with an empty directory`,
+      `Controller ${identity.nodeId} is not the only voter, so the other voters have the entries that it lost. Remove it from the quorum ("barnabas quorum remove-voter"), then let it rejoin with an empty directory.`,
     );
   }
   const lastMark = kept.at(-1) ?? mark;

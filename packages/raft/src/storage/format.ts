@@ -53,10 +53,10 @@ export async function formatStore(store: KeyValueStore, options: FormatOptions):
   const voters = checkedVoters(options);
   const own = voters.find(({ id }) => id === nodeId)?.directoryId;
   if (own !== undefined && options.directoryId !== undefined && own !== options.directoryId) {
-    throw invalid(`the initial voters give node ${nodeId} the directory id ${own}, not ${options.directoryId}`);
+    throw invalid(`The initial voters list directory id ${own} for node ${nodeId}, not ${options.directoryId}`);
   }
   const { entries } = await store.readChunk({ limit: 1, keysOnly: true, chunkBytes: 1 });
-  if (entries.length > 0) throw damaged('the store is not empty, and does not say whose it is');
+  if (entries.length > 0) throw damaged('the store is not empty, but the node identity is missing');
   const identity = { clusterId, nodeId, directoryId: options.directoryId ?? own ?? randomDirectoryId(random) };
   const first = { id: 0, mark: { index: 0, term: 0 }, chunks: 0, configuration: { voters, learners: [] } };
   await store.write(
@@ -70,12 +70,12 @@ export async function formatStore(store: KeyValueStore, options: FormatOptions):
 }
 
 function checkedVoters({ clusterId, nodeId, initialVoters }: FormatOptions): Member[] {
-  if (clusterId === '') throw invalid('a cluster id is needed: format the cluster first');
+  if (clusterId === '') throw invalid('A cluster id is required. Format the cluster first.');
   const ids = initialVoters.map(({ id }) => id);
   if ([nodeId, ...ids].some((id) => !Number.isInteger(id) || id < 0 || id >= 2 ** 31)) {
-    throw invalid(`nodes have ids from 0 to 2^31-1, not ${[nodeId, ...ids].join(', ')}`);
+    throw invalid(`Node ids must be between 0 and 2^31-1, but are ${[nodeId, ...ids].join(', ')}`);
   }
-  if (new Set(ids).size !== ids.length) throw invalid(`the initial voters name an id twice: ${ids.join(', ')}`);
+  if (new Set(ids).size !== ids.length) throw invalid(`The initial voters contain a duplicate id: ${ids.join(', ')}`);
   const voters = initialVoters.map(({ id, endpoint, directoryId }) => ({
     id,
     endpoint,
@@ -83,7 +83,8 @@ function checkedVoters({ clusterId, nodeId, initialVoters }: FormatOptions): Mem
   }));
   for (const { endpoint, directoryId } of voters) {
     const isPlain = endpoint !== '' && isPlainText(endpoint) && isPlainText(directoryId);
-    if (!isPlain) throw invalid(`an initial voter has a host:port and a directory id in ASCII, not ${endpoint}`);
+    if (!isPlain)
+      throw invalid(`Invalid initial voter ${endpoint}: a voter needs a host:port and a directory id, both in ASCII`);
   }
   // Sort, so that the order of the configured list does not matter.
   return voters.sort((a, b) => a.id - b.id);

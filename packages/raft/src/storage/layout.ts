@@ -170,7 +170,7 @@ function isSealed(value: Buffer): boolean {
 }
 
 function writeU64(buffer: Buffer, value: number, at: number): void {
-  assert(Number.isSafeInteger(value) && value >= 0, 'a stored number is a safe integer', { value });
+  assert(Number.isSafeInteger(value) && value >= 0, 'a stored number must be a non-negative safe integer', { value });
   buffer.writeUInt32BE(Math.floor(value / 2 ** 32), at);
   buffer.writeUInt32BE(value % 2 ** 32, at + 4);
 }

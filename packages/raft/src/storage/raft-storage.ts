@@ -77,7 +77,7 @@ export class RaftStorage {
     if (group.snapshot !== undefined) {
       const { index, term } = group.snapshot;
       const isIt = received?.mark.index === index && received.mark.term === term;
-      assert(isIt, 'the content of a snapshot in a group is on disk', { index, term });
+      assert(isIt, "the content of a write group's snapshot must be on disk", { index, term });
       operations.push(putPointer(received));
       // Remove the old log's entries after the snapshot, so they do not become part of the new log.
       for (let index = received.mark.index + 1; index <= lastIndex; index++) operations.push(removeEntry(index));
@@ -139,7 +139,7 @@ export class RaftStorage {
         for (const { key, value } of entries) {
           if (!key.equals(layout.chunkKey(pointer.id, chunks))) break;
           chunks++;
-          yield sound(layout.decodeChunk(value), `piece ${chunks} of the snapshot at ${pointer.mark.index}`);
+          yield sound(layout.decodeChunk(value), `chunk ${chunks} of the snapshot at ${pointer.mark.index}`);
         }
       }
       if (chunks !== pointer.chunks) throw damaged(`the snapshot at ${pointer.mark.index} is incomplete`);

@@ -27,7 +27,7 @@ export async function* readStoredLog(store: KeyValueStore): AsyncGenerator<Store
   const value = await store.get(layout.SNAPSHOT_KEY);
   const pointer = value === undefined ? 'missing' : layout.decodeSnapshotPointer(value);
   if (typeof pointer === 'string') {
-    yield { kind: 'damage', index: undefined, why: `what says which snapshot is in force is ${pointer}` };
+    yield { kind: 'damage', index: undefined, why: `the snapshot pointer is ${pointer}` };
     yield* readEntries(store, undefined);
     return;
   }
@@ -44,11 +44,11 @@ async function* readContent(store: KeyValueStore, pointer: SnapshotPointer): Asy
       const pieces = key.equals(layout.chunkKey(pointer.id, count)) ? layout.decodeChunk(value) : 'missing';
       count += 1;
       if (typeof pieces !== 'string') yield { kind: 'pieces', pieces };
-      else yield { kind: 'damage', index: undefined, why: `piece ${count} of the snapshot is ${pieces}` };
+      else yield { kind: 'damage', index: undefined, why: `chunk ${count} of the snapshot is ${pieces}` };
     }
   }
   if (count < pointer.chunks) {
-    yield { kind: 'damage', index: undefined, why: `the snapshot ends after ${count} of ${pointer.chunks} pieces` };
+    yield { kind: 'damage', index: undefined, why: `the snapshot ends after ${count} of ${pointer.chunks} chunks` };
   }
 }
 
@@ -60,10 +60,10 @@ async function* readEntries(store: KeyValueStore, snapshot: SnapshotMark | undef
     for (const { key, value } of chunk) {
       const index = layout.indexOfEntryKey(key);
       if (unfinished !== undefined) {
-        yield { kind: 'damage', index: unfinished, why: 'it ends early, and more entries follow' };
+        yield { kind: 'damage', index: unfinished, why: 'the entry is truncated, and more entries follow' };
       }
       if (next !== undefined && index !== next) {
-        yield { kind: 'damage', index: next, why: `it is missing, and all up to ${index}` };
+        yield { kind: 'damage', index: next, why: `the entries from this index up to ${index} are missing` };
       }
       next = index + 1;
       const entry = layout.decodeEntry(value);
@@ -75,8 +75,8 @@ async function* readEntries(store: KeyValueStore, snapshot: SnapshotMark | undef
 }
 
 function entryPart(index: number, entry: Entry | 'corrupt'): StoredPart {
-  if (entry === 'corrupt') return { kind: 'damage', index, why: 'it fails its checksum' };
-  if (entry.index !== index) return { kind: 'damage', index, why: `entry ${entry.index} stands in its place` };
+  if (entry === 'corrupt') return { kind: 'damage', index, why: 'the entry fails its checksum' };
+  if (entry.index !== index) return { kind: 'damage', index, why: `entry ${entry.index} is stored at this index` };
   const configuration = isMembershipChange(entry.kind) ? decodeConfiguration(entry.command) : undefined;
   return { kind: 'entry', entry, configuration };
 }

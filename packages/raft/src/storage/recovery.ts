@@ -34,12 +34,12 @@ const AFTER_ENTRIES = Buffer.from('f');
 export async function readIdentity(store: KeyValueStore): Promise<Identity | undefined> {
   const value = await store.get(layout.IDENTITY_KEY);
   if (value === undefined) return undefined;
-  const identity = sound(layout.decodeIdentity(value), 'the identity of the node');
+  const identity = sound(layout.decodeIdentity(value), 'the node identity');
   if ('formatVersion' in identity) {
     throw new BarnabasError(
       'UNSUPPORTED_VERSION',
-      `this metadata log is of format ${identity.formatVersion}, this version reads format ${layout.FORMAT_VERSION}: ` +
-        'format a new directory, or start the version that wrote it',
+      `The metadata log has format ${identity.formatVersion}, but this version reads format ${layout.FORMAT_VERSION}. ` +
+        'Format a new directory, or start the version that wrote it.',
       { ...identity },
     );
   }
@@ -54,12 +54,13 @@ export async function recover(
   const identity = await checkIdentity(store, expected);
   const hardState = await readValue(store, layout.HARD_STATE_KEY, layout.decodeHardState, 'the term and vote');
   const pointer = await readValue(store, layout.SNAPSHOT_KEY, layout.decodeSnapshotPointer, 'the snapshot');
-  if (pointer === undefined) throw damaged('it does not say which snapshot it begins with');
+  if (pointer === undefined) throw damaged('the snapshot pointer is missing');
   const nextSnapshotId = await removeOtherChunks(store, pointer);
   await store.clear({ gte: layout.entryKey(0), lt: layout.entryKey(pointer.mark.index + 1) });
   const entries = await readEntries(store, pointer.mark, logger);
   const lastTerm = entries.at(-1)?.term ?? pointer.mark.term;
-  if (lastTerm > (hardState?.term ?? 0)) throw damaged(`the stored term lies before the log's last term, ${lastTerm}`);
+  if (lastTerm > (hardState?.term ?? 0))
+    throw damaged(`the stored term is lower than the log's last term, ${lastTerm}`);
   return { hardState: hardState ?? NO_HARD_STATE, pointer, entries, nextSnapshotId, identity };
 }
 
@@ -68,18 +69,18 @@ async function checkIdentity(
   expected: Pick<Identity, 'clusterId' | 'nodeId'>,
 ): Promise<Identity> {
   const found = await readIdentity(store);
-  if (found === undefined) throw damaged('it does not say whose it is');
+  if (found === undefined) throw damaged('the node identity is missing');
   if (found.clusterId !== expected.clusterId) {
     throw new BarnabasError(
       'INCONSISTENT_CLUSTER_ID',
-      `this metadata log belongs to cluster ${found.clusterId}, not ${expected.clusterId}: start the node with its own data directory`,
+      `The metadata log belongs to cluster ${found.clusterId}, not ${expected.clusterId}. Start the node with its own data directory.`,
       { ...found },
     );
   }
   if (found.nodeId !== expected.nodeId) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `this metadata log belongs to node ${found.nodeId}, not ${expected.nodeId}: correct node.id or the data directory`,
+      `The metadata log belongs to node ${found.nodeId}, not ${expected.nodeId}. Correct node.id or the data directory.`,
       { ...found },
     );
   }
@@ -99,16 +100,16 @@ async function readEntries(store: KeyValueStore, snapshot: SnapshotMark, logger:
   for await (const chunk of store.read(range)) {
     for (const { key, value } of chunk) {
       const index = layout.indexOfEntryKey(key);
-      if (torn !== undefined) throw damaged(`entry ${index - 1} of the log ends early, and more entries follow`);
+      if (torn !== undefined) throw damaged(`entry ${index - 1} of the log is truncated, and more entries follow`);
       const decoded = layout.decodeEntry(value);
       if (decoded === 'torn') torn = key;
       else entries.push(follows(sound(decoded, `entry ${index} of the log`), index, entries.at(-1) ?? snapshot));
     }
   }
   if (torn !== undefined) {
-    logger.warn('the last entry of the metadata log was not written to its end: cut', {
+    logger.warn('Truncated a torn entry at the end of the metadata log', {
       index: layout.indexOfEntryKey(torn),
-      action: 'none: it had not been acknowledged',
+      action: 'none; the entry had not been acknowledged',
     });
     await store.write([{ type: 'del', key: torn }], { sync: true });
   }
@@ -117,8 +118,8 @@ async function readEntries(store: KeyValueStore, snapshot: SnapshotMark, logger:
 
 function follows(entry: Entry, keyIndex: number, previous: SnapshotMark): Entry {
   if (keyIndex !== previous.index + 1) throw damaged(`entry ${previous.index + 1} of the log is missing`);
-  if (entry.index !== keyIndex) throw damaged(`entry ${entry.index} stands where entry ${keyIndex} belongs`);
-  if (entry.term < previous.term) throw damaged(`entry ${keyIndex} is of an earlier term than the one before`);
+  if (entry.index !== keyIndex) throw damaged(`entry ${entry.index} is stored at index ${keyIndex}`);
+  if (entry.term < previous.term) throw damaged(`entry ${keyIndex} has a lower term than the preceding entry`);
   return entry;
 }
 
@@ -140,12 +141,12 @@ export function sound<T extends object>(value: T | Damage, what: string): T {
 
 /** Advice to the operator, for errors about a damaged metadata log. */
 export const WHAT_TO_DO =
-  'check the disk, and restore the data directory or replace the node in the quorum (docs/operations.md, "Damaged disks"); ' +
-  'where it is the only controller, "barnabas storage accept-loss" goes on without what is lost';
+  'Check the disk, then restore the data directory or replace the node in the quorum (docs/operations.md, "Damaged disks"). ' +
+  'If it is the only controller, "barnabas storage accept-loss" lets it continue without the lost entries.';
 
 export function damaged(what: string): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `the metadata log on disk is damaged: ${what}. Do not start this node from it: ${WHAT_TO_DO}`,
+    `The metadata log on disk is damaged: ${what}. Do not start this node from it. ${WHAT_TO_DO}`,
   );
 }

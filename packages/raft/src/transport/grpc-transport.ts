@@ -189,28 +189,28 @@ class GrpcTransport implements RaftTransport {
   #mismatch(hello: internal.RaftHello, expected?: number): BarnabasError | undefined {
     const self = this.#self;
     if (this.#stopped || self === undefined || this.#receive === undefined) {
-      return new BarnabasError('NETWORK_EXCEPTION', 'this controller is not ready for its quorum yet');
+      return new BarnabasError('NETWORK_EXCEPTION', 'This controller is not ready to serve quorum requests yet');
     }
     const { clusterId, nodeId, directoryId } = self;
     if (hello.clusterId !== clusterId) {
       return new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
-        `node ${hello.from} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}: correct the addresses of the controllers`,
+        `Node ${hello.from} belongs to cluster ${hello.clusterId}, but node ${nodeId} belongs to ${clusterId}. Correct the controller addresses.`,
       );
     }
     if (hello.from === nodeId && hello.fromDirectory === directoryId) {
-      return new BarnabasError('INVALID_REQUEST', `node ${nodeId} has called itself`);
+      return new BarnabasError('INVALID_REQUEST', `Node ${nodeId} connected to itself`);
     }
     if (expected !== undefined && hello.from !== expected) {
       return new BarnabasError(
         'INVALID_REQUEST',
-        `node ${hello.from} is where node ${nodeId} expects node ${expected}: correct the voter's address`,
+        `Node ${nodeId} expected node ${expected} at this address, but found node ${hello.from}. Correct the voter's address.`,
       );
     }
     if (hello.to !== nodeId && hello.to !== ANY_NODE) {
       return new BarnabasError(
         'INVALID_REQUEST',
-        `this is node ${nodeId}, not ${hello.to}: correct the voter's address`,
+        `This is node ${nodeId}, not node ${hello.to}. Correct the voter's address.`,
       );
     }
     return undefined;
@@ -219,7 +219,7 @@ class GrpcTransport implements RaftTransport {
   #warn(dial: Dial, error: BarnabasError): void {
     if (this.#stopped || dial.complaint === error.message) return;
     dial.complaint = error.message;
-    this.options.logger.warn('another controller cannot be reached', {
+    this.options.logger.warn('Failed to reach another controller', {
       endpoint: dial.target.endpoint,
       ...(dial.target.id === undefined ? {} : { voter: dial.target.id }),
       reason: error.message,

@@ -151,7 +151,7 @@ function metadataOf(call: OutgoingCall): Metadata {
     try {
       metadata.set(name, value);
     } catch (error) {
-      throw new BarnabasError('INVALID_REQUEST', `the header ${name} cannot be sent: ${String(error)}`, { name });
+      throw new BarnabasError('INVALID_REQUEST', `Cannot send header ${name}: ${String(error)}`, { name });
     }
   }
   return metadata;

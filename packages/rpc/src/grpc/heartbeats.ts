@@ -105,7 +105,7 @@ export function planHeartbeats(method: string, header: string | undefined): Hear
   if (intervalMs !== undefined) return { intervalMs, source };
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `the header ${HEARTBEAT_HEADER} is ${JSON.stringify(header)}: use a whole number of milliseconds, or 0 for no heartbeats`,
+    `Invalid value ${JSON.stringify(header)} for header ${HEARTBEAT_HEADER}. Use a whole number of milliseconds, or 0 to disable heartbeats.`,
   );
 }
 

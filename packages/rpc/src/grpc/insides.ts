@@ -49,7 +49,7 @@ export function tuneServer(
 ): Sessions {
   const insides = server as unknown as ServerInsides;
   if (typeof insides.commonServerOptions !== 'object' || typeof insides.createHttp2Server !== 'function') {
-    throw new InvariantError('grpc-js has changed inside: packages/rpc/src/grpc/insides.ts must follow it');
+    throw new InvariantError('The internals of grpc-js have changed; update packages/rpc/src/grpc/insides.ts');
   }
   insides.commonServerOptions = {
     ...insides.commonServerOptions,
@@ -176,7 +176,7 @@ export function tuneClients(): void {
   const original = insides.tcpConnect;
   const create = insides.createSession;
   if (typeof original !== 'function' || typeof create !== 'function') {
-    throw new InvariantError('grpc-js has changed inside: packages/rpc/src/grpc/insides.ts must follow it');
+    throw new InvariantError('The internals of grpc-js have changed; update packages/rpc/src/grpc/insides.ts');
   }
   insides.tcpConnect = function tcpConnect(address, options) {
     const timeoutMs = options[CONNECT_TIMEOUT_OPTION];
@@ -198,10 +198,10 @@ function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promis
   return new Promise((resolve, reject) => {
     const socket = connect(address);
     const timer = setTimeout(() => {
-      if (socket.bytesRead === 0) socket.destroy(new Error(`no answer within ${timeoutMs} ms`));
+      if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${timeoutMs} ms`));
     }, timeoutMs);
     timer.unref();
-    const closed = () => reject(new Error('the connection closed as it was made'));
+    const closed = () => reject(new Error('the connection closed while it was being established'));
     socket.once('close', () => clearTimeout(timer));
     socket.once('error', reject).once('close', closed);
     socket.once('connect', () => {
@@ -227,7 +227,7 @@ export function connectionOf(call: object): Http2Session | undefined {
 function streamOf(call: object): ServerHttp2Stream {
   const stream = (call as { call?: { stream?: Partial<ServerHttp2Stream> } }).call?.stream;
   if (typeof stream?.close !== 'function') {
-    throw new InvariantError('grpc-js has changed inside: packages/rpc/src/grpc/insides.ts must follow it');
+    throw new InvariantError('The internals of grpc-js have changed; update packages/rpc/src/grpc/insides.ts');
   }
   return stream as ServerHttp2Stream;
 }

@@ -46,11 +46,11 @@ export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls
     const host = socket.remoteAddress ?? '';
     socket.destroy();
     if (!isToldNow(host)) return;
-    logger.warn("Closed the connection of a Kafka client: this port speaks gRPC, not Kafka's protocol", {
+    logger.warn("Closed a Kafka client's connection because this port serves gRPC, not the Kafka protocol", {
       host,
       apiKey: first.readInt16BE(4),
       apiVersion: first.readInt16BE(6),
-      action: 'let it connect to a gateway at kafka.listener, or use a gRPC client',
+      action: "point the client at a gateway's kafka.listener, or use a gRPC client",
     });
   };
 
@@ -75,7 +75,7 @@ export function refuseKafkaClients(server: Http2Server, logger: Logger, serveTls
       }
       const host = socket.remoteAddress ?? '';
       // During a migration to TLS, this shows which hosts still use plaintext.
-      if (serveTls !== undefined && isToldNow(host)) logger.info('A host has connected without TLS', { host });
+      if (serveTls !== undefined && isToldNow(host)) logger.info('Accepted a connection without TLS', { host });
       serveHttp2.call(server, socket);
     };
     silent.add(socket);

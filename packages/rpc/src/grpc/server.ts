@@ -127,7 +127,7 @@ function bind(server: Server, listen: ServeOptions['listen'], credentials: Serve
         return;
       }
       reject(
-        new BarnabasError('INVALID_CONFIG', `cannot listen on ${host}:${listen.port}: ${error.message}`, {
+        new BarnabasError('INVALID_CONFIG', `Cannot listen on ${host}:${listen.port}: ${error.message}`, {
           host: listen.host,
           port: listen.port,
         }),

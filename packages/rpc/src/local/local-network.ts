@@ -46,7 +46,7 @@ export class LocalNetwork {
 
   /** Serves the services at `host:port`, spelled exactly as callers will spell it. */
   register(address: string, services: readonly ServiceRegistration[], options: LocalServeOptions = {}): void {
-    assert(!this.#endpoints.has(address), 'one role serves an address', { address });
+    assert(!this.#endpoints.has(address), 'an address must be served by only one role', { address });
     this.#endpoints.set(address, new LocalEndpoint(services, options, this.#courier, this.timers));
   }
 
@@ -160,7 +160,7 @@ export class LocalEndpoint {
 }
 
 function roleGone(): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', 'the role at this address has stopped');
+  return new BarnabasError('NETWORK_EXCEPTION', 'The role at this address has stopped');
 }
 
 /** Roles of this process. */

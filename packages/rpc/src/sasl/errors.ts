@@ -4,13 +4,13 @@ import { BarnabasError } from '@barnabas/protocol';
 export function notAuthenticated(): BarnabasError {
   return new BarnabasError(
     'SASL_AUTHENTICATION_FAILED',
-    'the credentials are not valid: check user and password, or the token',
+    'Authentication failed: invalid credentials. Check the user name and password, or the token.',
   );
 }
 
 export function noCredentials(): BarnabasError {
   return new BarnabasError(
     'SASL_AUTHENTICATION_FAILED',
-    'this listener asks for credentials: send them in the header authorization, as Basic or Bearer',
+    'This listener requires authentication. Send Basic or Bearer credentials in the authorization header.',
   );
 }

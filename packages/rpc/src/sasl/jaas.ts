@@ -89,7 +89,7 @@ function fail(): never {
 function malformed(): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    'sasl.jaas.config must be a JAAS line: LoginModule required name="value" …; (what was given is hidden)',
+    'sasl.jaas.config must be a JAAS line of the form: LoginModule required name="value" …; (the configured value is hidden)',
   );
 }
 

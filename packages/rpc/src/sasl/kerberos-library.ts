@@ -24,7 +24,7 @@ export function loadKerberos(): KerberosLibrary {
     const why = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `GSSAPI needs the npm package kerberos beside Barnabas (npm install kerberos): ${why}`,
+      `GSSAPI requires the npm package kerberos to be installed alongside Barnabas (npm install kerberos): ${why}`,
     );
   }
 }
@@ -35,6 +35,6 @@ export function hostBased(service: string): string {
   if (name !== '' && host !== '' && rest.length === 0 && !service.includes('@')) return `${name}@${host}`;
   throw new BarnabasError(
     'INVALID_CONFIG',
-    'sasl.kerberos.service.name must be the principal that all nodes share, without its realm: barnabas/castle.example.org',
+    'sasl.kerberos.service.name must be the principal that all nodes share, without its realm, such as barnabas/castle.example.org',
   );
 }

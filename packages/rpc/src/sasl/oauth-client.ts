@@ -27,15 +27,15 @@ export function clientCredentialsLogin(credentials: ClientCredentials): TokenLog
       response = await fetch(url, { ...requestOf(credentials), signal: AbortSignal.timeout(TIMEOUT_MS) });
     } catch (error) {
       const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-      throw new BarnabasError('NETWORK_EXCEPTION', `no token from ${url}: ${String(cause)}`);
+      throw new BarnabasError('NETWORK_EXCEPTION', `Cannot get a token from ${url}: ${String(cause)}`);
     }
     const text = await response.text();
     const { access_token: token, expires_in: lifetime, ...said } = fieldsOf(text);
     if (response.ok && typeof token === 'string' && /^[\w.~+/=-]+$/.test(token)) {
       return { token, lifetimeMs: 1000 * (Number(lifetime) || leftOf(token) || DEFAULT_LIFETIME_S) };
     }
-    const why = said['error_description'] ?? said['error'] ?? (response.ok ? 'the answer has no token' : '');
-    const message = `no token from ${url}: it answers ${response.status} ${String(why)}`.trimEnd();
+    const why = said['error_description'] ?? said['error'] ?? (response.ok ? 'the response has no token' : '');
+    const message = `Cannot get a token from ${url}: HTTP ${response.status} ${String(why)}`.trimEnd();
     // A server error may be transient, but a rejection is permanent.
     throw new BarnabasError(response.status >= 500 ? 'NETWORK_EXCEPTION' : 'SASL_AUTHENTICATION_FAILED', message);
   });

@@ -127,7 +127,10 @@ export class ScramService implements Mechanism {
     const mechanism = mechanisms.find((one) => one === name);
     if (mechanism === undefined) {
       const taken = kerberos === undefined ? mechanisms : [...mechanisms, 'GSSAPI'];
-      throw new BarnabasError('UNSUPPORTED_SASL_MECHANISM', `this listener takes ${taken.join(' and ') || 'no SCRAM'}`);
+      throw new BarnabasError(
+        'UNSUPPORTED_SASL_MECHANISM',
+        `Unsupported SASL mechanism: this listener accepts ${taken.join(' and ') || 'no SCRAM mechanism'}`,
+      );
     }
     return state === '' ? this.#first(mechanism, message) : this.#second(mechanism, message, state);
   }

@@ -87,7 +87,10 @@ export function kerberosLogin(service: string, library: KerberosLibrary = loadKe
     const context = await library.initializeClient(name);
     const message = await context.step('').catch((error: unknown) => {
       const why = error instanceof Error ? error.message : String(error);
-      throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `no Kerberos ticket for ${service}, see kinit: ${why}`);
+      throw new BarnabasError(
+        'SASL_AUTHENTICATION_FAILED',
+        `Cannot get a Kerberos ticket for ${service} (run kinit): ${why}`,
+      );
     });
     const answer = await authentication.authenticate({ mechanism: 'GSSAPI', message: message ?? '', state: '' });
     // The server proves that it has the keytab.

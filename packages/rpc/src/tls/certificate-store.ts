@@ -114,8 +114,8 @@ export class CertificateStore {
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
       if (this.#refused !== text) {
-        this.#logger.warn('Renewed certificates cannot be used: the ones before stay in use', {
-          action: 'correct the files; they are read again by themselves',
+        this.#logger.warn('Failed to load renewed certificates; the previous ones remain in use', {
+          action: 'fix the files; they are reloaded automatically',
           listener: this.options.name,
           reason: text,
         });
@@ -128,7 +128,7 @@ export class CertificateStore {
     this.#loaded = loaded;
     this.#warnedOfExpiry = false;
     this.#tellDaysLeft();
-    this.#logger.info('Renewed certificates are in use', {
+    this.#logger.info('Loaded renewed certificates', {
       listener: this.options.name,
       expires: loaded.expiresAt === undefined ? undefined : new Date(loaded.expiresAt).toISOString(),
     });
@@ -158,7 +158,7 @@ export class CertificateStore {
     if (days > WARN_DAYS || this.#warnedOfExpiry) return;
     this.#warnedOfExpiry = true;
     this.#logger.warn('A certificate expires soon', {
-      action: 'renew it; files are read again by themselves',
+      action: 'renew it; the files are reloaded automatically',
       listener: this.options.name,
       daysLeft: Math.floor(days),
     });
@@ -176,11 +176,11 @@ function load(sources: CertificateSources): Loaded {
       ? undefined
       : read(sources.truststoreLocation, 'ssl.truststore.location'));
   const authorities = pemsIn(trusted ?? '', 'certificate').join('\n') || undefined;
-  if (trusted !== undefined && authorities === undefined) throw unusable('the truststore holds no PEM certificate');
+  if (trusted !== undefined && authorities === undefined) throw unusable('the truststore contains no PEM certificate');
   const hasKeystore =
     sources.keystoreLocation !== undefined || sources.certificateChain !== undefined || sources.key !== undefined;
-  if (hasKeystore && chain === undefined) throw unusable('the keystore holds no PEM certificate');
-  if (hasKeystore && key === undefined) throw unusable('the keystore holds no PEM private key');
+  if (hasKeystore && chain === undefined) throw unusable('the keystore contains no PEM certificate');
+  if (hasKeystore && key === undefined) throw unusable('the keystore contains no PEM private key');
   const material: TlsMaterial = {
     ...(authorities === undefined ? {} : { ca: Buffer.from(authorities) }),
     ...(chain === undefined || key === undefined ? {} : { cert: Buffer.from(chain), key: Buffer.from(key) }),
@@ -220,5 +220,5 @@ function digestOf({ ca, cert, key }: TlsMaterial): string {
 }
 
 function unusable(reason: string): BarnabasError {
-  return new BarnabasError('INVALID_CONFIG', `TLS certificates cannot be used: ${reason}`);
+  return new BarnabasError('INVALID_CONFIG', `Cannot use the TLS certificates: ${reason}`);
 }

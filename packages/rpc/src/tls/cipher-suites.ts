@@ -45,7 +45,7 @@ export function tlsRange({ versions = TLS_VERSIONS, cipherSuites = [] }: TlsChoi
   if (minVersion === undefined || maxVersion === undefined) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `ssl.cipher.suites has no suite of ${versions.join(' or ')}, the versions of ssl.enabled.protocols`,
+      `ssl.cipher.suites has no cipher suite for the versions in ssl.enabled.protocols (${versions.join(' or ')})`,
     );
   }
   if (cipherSuites.length === 0) return { minVersion, maxVersion };

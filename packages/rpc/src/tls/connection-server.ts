@@ -62,11 +62,14 @@ export class ConnectionServer {
     try {
       await once(this.#server, 'listening');
     } catch (error) {
-      throw new BarnabasError('INVALID_CONFIG', `cannot listen on ${host}:${port}: ${String(error)}`);
+      throw new BarnabasError('INVALID_CONFIG', `Cannot listen on ${host}:${port}: ${String(error)}`);
     }
     // For example, the process has run out of file descriptors.
     this.#server.on('error', (error) =>
-      this.options.logger.warn('A client could not connect', { action: 'look at the limits of the process', error }),
+      this.options.logger.warn('Failed to accept a connection', {
+        action: 'check the resource limits of the process',
+        error,
+      }),
     );
     return (this.#server.address() as AddressInfo).port;
   }
@@ -110,7 +113,7 @@ export class ConnectionServer {
       }
       // During a migration to TLS, this shows which hosts still use plaintext.
       const { address } = peerOf(socket);
-      if (this.#isToldNow(address)) this.options.logger.info('A host has connected without TLS', { host: address });
+      if (this.#isToldNow(address)) this.options.logger.info('Accepted a connection without TLS', { host: address });
       this.#handOver(socket);
     });
   }
@@ -133,8 +136,9 @@ export class ConnectionServer {
       // Load balancer probes connect and disconnect immediately.
       const hasLeft = error.code === 'ECONNRESET';
       if (!hasLeft && this.#isToldNow(address)) {
-        this.options.logger.warn('A client could not connect by TLS', {
-          action: 'see that it speaks TLS, trusts the authority of this listener, and shows a certificate if it must',
+        this.options.logger.warn('Failed to complete a TLS handshake with a client', {
+          action:
+            "check that the client uses TLS, trusts this listener's CA, and presents a certificate if one is required",
           host: address,
           reason: error.message,
         });

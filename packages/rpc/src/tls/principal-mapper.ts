@@ -34,7 +34,7 @@ export class PrincipalMapper {
     }
     throw new BarnabasError(
       'SASL_AUTHENTICATION_FAILED',
-      `no rule of ssl.principal.mapping.rules (${this.text}) takes the certificate’s subject ${subject}`,
+      `No rule in ssl.principal.mapping.rules (${this.text}) matches the certificate subject ${subject}`,
     );
   }
 }
@@ -64,7 +64,7 @@ function parseRules(text: string): readonly Rule[] {
 function malformed(part: string): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `ssl.principal.mapping.rules must be DEFAULT or RULE:pattern/replacement/[LU], separated by commas: "${part}" is not`,
+    `Invalid rule "${part}" in ssl.principal.mapping.rules: expected a comma-separated list of DEFAULT or RULE:pattern/replacement/[LU]`,
   );
 }
 

@@ -56,7 +56,7 @@ export class EncryptedObjects implements ObjectStore {
     this.#ciphers.delete(name);
     const again = isKnown ? await this.#read(name, from, to) : bytes;
     if (again !== 'damaged') return again;
-    throw new ObjectStoreError(`${name} is not what was written`, false);
+    throw new ObjectStoreError(`${name} failed its integrity check`, false);
   }
 
   /** Sizes are those of the encrypted objects. */

@@ -53,17 +53,21 @@ export class MasterKeys {
   static parse(text: string): MasterKeys {
     const keys = parseProperties(text).map(({ key: name, value, line }) => {
       if (!NAME.test(name)) {
-        throw new Error(`line ${line}: a key has a name of up to 64 letters, digits, dots, dashes and underscores`);
+        throw new Error(
+          `line ${line}: a key name must consist of up to 64 letters, digits, dots, dashes and underscores`,
+        );
       }
       const bytes = Buffer.from(value, 'base64');
       if (bytes.length !== KEY_BYTES || bytes.toString('base64') !== value) {
-        throw new Error(`line ${line}: ${name} must be 32 bytes in base64, as "openssl rand -base64 32" makes them`);
+        throw new Error(
+          `line ${line}: ${name} must be 32 bytes in base64; generate a key with "openssl rand -base64 32"`,
+        );
       }
       return { name, bytes };
     });
-    if (keys.length === 0) throw new Error('it has no key: a line is NAME=KEY');
+    if (keys.length === 0) throw new Error('the file contains no key; each line must have the form NAME=KEY');
     const twice = keys.find(({ name }, at) => keys.findIndex((other) => other.name === name) !== at);
-    if (twice !== undefined) throw new Error(`${twice.name} is there twice: each key needs a name of its own`);
+    if (twice !== undefined) throw new Error(`${twice.name} is defined twice; key names must be unique`);
     return new MasterKeys(keys);
   }
 
@@ -88,7 +92,7 @@ export class MasterKeys {
   wrap({ bytes, isWhole }: DataKey): Buffer {
     const name = this.current ?? '';
     const master = this.#keys.get(name);
-    if (master === undefined) throw new Error('there is no master key');
+    if (master === undefined) throw new Error('no master key is configured');
     const head = Buffer.concat([
       Buffer.from([VERSION, isWhole ? 1 : 0, name.length]),
       Buffer.from(name, 'latin1'),
@@ -108,7 +112,11 @@ export class MasterKeys {
     const end = wrapped.length - CRC_BYTES;
     if (end <= 0 || wrapped.readUInt32BE(end) !== crc32c(wrapped.subarray(0, end))) throw damagedKey(location);
     if (wrapped.readUInt8(0) !== VERSION) {
-      throw new StoreError('corrupt', `${location} is encrypted in a way that this version does not know`, location);
+      throw new StoreError(
+        'corrupt',
+        `${location} uses an encryption format that this version does not support`,
+        location,
+      );
     }
     const nonceAt = 3 + wrapped.readUInt8(2) + CHECK_BYTES;
     const name = wrapped.toString('latin1', 3, nonceAt - CHECK_BYTES);
@@ -134,18 +142,18 @@ function checkOf(master: Buffer): Buffer {
 }
 
 function damagedKey(location: string): StoreError {
-  return new StoreError('corrupt', `the data key of ${location} is damaged, and nothing there can be read`, location);
+  return new StoreError('corrupt', `the data key of ${location} is damaged, so its data cannot be decrypted`, location);
 }
 
 function missingKey(location: string, name: string, current: string | undefined): StoreError {
   const why =
     current === undefined
-      ? `and no keys were given: name a file with it (${SETTING}, or --encryption-keys of a command)`
-      : `which was not given: add it to the file of keys, behind ${current} (${SETTING})`;
+      ? `but no keys were provided: specify a key file that contains it (${SETTING}, or a command's --encryption-keys option)`
+      : `which was not provided: add it to the key file after ${current} (${SETTING})`;
   return new StoreError('wrong-key', `${location} is encrypted with the key ${name}, ${why}`, location);
 }
 
 function otherKey(location: string, name: string): StoreError {
-  const text = `${location} is encrypted with another key than the one that is called ${name} now: give ${name} its old value back, and a new key another name (${SETTING})`;
+  const text = `${location} was encrypted with a different value of the key ${name}: restore the previous value of ${name}, and give the new key a new name (${SETTING})`;
   return new StoreError('wrong-key', text, location);
 }

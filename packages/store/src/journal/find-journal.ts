@@ -54,7 +54,7 @@ export async function findJournal(
       return store;
     },
     begin: async (environment) => {
-      assert(content !== undefined, 'a journal begins once');
+      assert(content !== undefined, 'a journal must be started only once');
       if (isOutdated) for (const { name } of content.files) await files.remove(name);
       stores = new JournaledStores(factory, directory, { files, content }, options, environment);
       content = undefined;

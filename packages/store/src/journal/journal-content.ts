@@ -91,6 +91,6 @@ function damageOf(
 ): string | undefined {
   const lastAppend = records.reduce((last, record) => Math.max(last, record?.append ?? 0), 0);
   const fault = faults.find(({ from, kind }) => from < lastAppend || kind === 'damaged');
-  if (fault !== undefined) return `bytes ${fault.from} to ${fault.to} of ${name} are not what was written`;
-  return records.includes(undefined) ? `${name} has a record of a kind that this release does not know` : undefined;
+  if (fault !== undefined) return `bytes ${fault.from} to ${fault.to} of ${name} are corrupt`;
+  return records.includes(undefined) ? `${name} contains a record type that this release does not support` : undefined;
 }

@@ -129,7 +129,7 @@ export class Journal {
   /** Call it once all puts of the oldest file are synced elsewhere. */
   async removeOldest(): Promise<void> {
     const [oldest] = this.#ended;
-    assert(oldest !== undefined, 'the current file of the journal is never removed');
+    assert(oldest !== undefined, 'the current journal file must not be removed');
     await this.files.remove(oldest.name);
     this.#ended.shift();
     this.#bytes -= oldest.bytes;

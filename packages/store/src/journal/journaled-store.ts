@@ -42,7 +42,9 @@ export class JournaledStore implements KeyValueStore {
   }
 
   getSync(): never {
-    throw new InvariantError('a journaled store has no synchronous reads, because its database may be closed');
+    throw new InvariantError(
+      'a journaled store does not support synchronous reads, because its database may be closed',
+    );
   }
 
   /** A chunk comes either from the database or from memory. */

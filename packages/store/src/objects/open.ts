@@ -26,8 +26,10 @@ export function openObjectStore(settings: ObjectStoreSettings): ObjectStore {
   const { location, endpoint, region, timeoutMs, encryption, environment, onMissingCredentials } = settings;
   const [isS3, bucket = '', folder = ''] = S3.exec(location) ?? [];
   if (isS3 === undefined) {
-    if (/^[a-z0-9]+:/i.test(location)) throw new Error(`${location} is neither s3://bucket/prefix nor a folder`);
-    if (encryption !== undefined) throw new Error(`server-side encryption needs a bucket, but ${location} is a folder`);
+    if (/^[a-z0-9]+:/i.test(location))
+      throw new Error(`${location} is neither an s3://bucket/prefix URL nor a directory`);
+    if (encryption !== undefined)
+      throw new Error(`server-side encryption requires a bucket, but ${location} is a directory`);
     return new FolderObjects(path.resolve(location));
   }
   const trimmed = folder.replace(/\/+$/, '');

@@ -114,7 +114,7 @@ export class MemoryValueFiles implements ValueFiles {
 
   #find(name: string): MemoryFile {
     const file = this.files()?.get(name);
-    if (file === undefined) throw new StoreError('not-found', `there is no file ${name}`, this.location);
+    if (file === undefined) throw new StoreError('not-found', `file ${name} does not exist`, this.location);
     return file;
   }
 }

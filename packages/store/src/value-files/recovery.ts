@@ -115,6 +115,6 @@ async function damaged(
     ...(before === undefined ? {} : { before }),
     ...(after === undefined ? {} : { after }),
   };
-  const text = `bytes ${damagedAt} to ${next?.position ?? (await file.size())} of ${name} are not what was written`;
+  const text = `bytes ${damagedAt} to ${next?.position ?? (await file.size())} of ${name} are corrupt`;
   return new StoreError('corrupt', `the database at ${location} is damaged: ${text}`, location, { neighbours });
 }

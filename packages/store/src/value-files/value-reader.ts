@@ -206,7 +206,7 @@ export class ValueReader {
   #whole(bytes: Buffer, { file, position, length }: Pointer): Buffer {
     if (bytes.length === length) return bytes;
     const name = this.#names.get(file)?.name ?? `value file ${file}`;
-    throw this.#lost(`bytes ${position + bytes.length} to ${position + length} of ${name}`);
+    throw this.#lost(`byte range ${position + bytes.length} to ${position + length} of ${name}`);
   }
 
   #lost(what: string): StoreError {
