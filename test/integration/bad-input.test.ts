@@ -120,7 +120,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
 
   test('refuses bytes that are no message', async () => {
     for (const body of [Buffer.from([0xff, 0xff, 0xff, 0xff]), Buffer.from([0x1a, 0x7f, 0x01]), Buffer.alloc(99, 7)]) {
-      const text = /the request message of barnabas\.v1\.LogService\/Produce does not decode/;
+      const text = /Cannot decode the request of barnabas\.v1\.LogService\/Produce/;
       expectRefusal(await call('Produce', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
     }
   });
@@ -128,7 +128,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
   test('refuses a 64-bit integer that a number cannot hold', async () => {
     const entry = Buffer.concat([Buffer.from([0x0a, 4]), Buffer.from('good'), Buffer.from([0x28]), HUGE_VARINT]);
     const body = Buffer.concat([Buffer.from([0x0a, entry.length]), entry]);
-    const text = /ListOffsets does not decode: .*(safe|larger|exceeds|MAX_SAFE_INTEGER)/i;
+    const text = /decode the request of .*ListOffsets: .*(safe|larger|exceeds|MAX_SAFE_INTEGER)/i;
     expectRefusal(await call('ListOffsets', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
   });
 
@@ -144,7 +144,7 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
     const refusals: readonly (readonly [Partial<v1.ProduceRequest>, ErrorName, RegExp])[] = [
       [{ entries: [] }, 'INVALID_REQUEST', /at least one entry/],
       [{ entries: [entry], timeoutMs: -1 }, 'INVALID_REQUEST', /timeout_ms must not be negative/],
-      [{ entries: [entry], acks: 17 as v1.Acks }, 'INVALID_REQUIRED_ACKS', /ALL, LEADER and NONE/],
+      [{ entries: [entry], acks: 17 as v1.Acks }, 'INVALID_REQUIRED_ACKS', /ALL, LEADER or NONE/],
     ];
     for (const [request, name, text] of refusals) {
       const body = ProduceRequest.encode({ ...ProduceRequest.create(), ...request }).finish();
@@ -234,8 +234,8 @@ describe.each(['gateway', 'broker'] as const)('a %s', (role) => {
   });
 
   test('ends a fetch stream that uses an id twice, or says nothing', async () => {
-    expectEnd(await fetch(subscribe({}), subscribe({ partition: 1 })), /subscription 1 is in use/);
-    expectEnd(await fetch(undefined), /subscribes, unsubscribes or grants credit/);
+    expectEnd(await fetch(subscribe({}), subscribe({ partition: 1 })), /Subscription id 1 is already in use/);
+    expectEnd(await fetch(undefined), /subscribe, unsubscribe or grant credit/);
 
     function expectEnd({ status, error, text }: Outcome, wanted: RegExp): void {
       expect([status, error]).toEqual([INVALID_ARGUMENT, 'INVALID_REQUEST']);

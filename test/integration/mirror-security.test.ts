@@ -79,7 +79,7 @@ test('over TLS, with a password and the rights that the page names', async () =>
     'sasl.username': 'mirror',
     'sasl.password.location': fileOf('mirror.password'),
   });
-  await until(async () => (await problemsOf(east, 'to-west')).includes('User:mirror may not DESCRIBE'));
+  await until(async () => (await problemsOf(east, 'to-west')).includes('User:mirror is not authorized to DESCRIBE'));
 
   await allow('User:mirror', '--operation', 'read,describe,describe-configs', '--topic', '*');
   await allow('User:mirror', '--operation', 'describe', '--group', '*');

@@ -125,7 +125,7 @@ test.each([
     'PERHAPS',
   ],
 ])('refuses %s', (_, key, effect) => {
-  expect(() => parseRule(key, effect)).toThrow(/no access rule/);
+  expect(() => parseRule(key, effect)).toThrow(/not a valid ACL/);
 });
 
 test('every call of the public API says what it needs', () => {

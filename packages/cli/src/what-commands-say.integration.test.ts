@@ -65,7 +65,7 @@ test.each(COMMANDS)('%s with a wrong address', async (line) => {
 test.each(COMMANDS)('%s without a login, where one is needed', async (line) => {
   const { code, err } = await run([...words(line), '-b', node.bootstrap ?? ''], { stdin: [Buffer.from('x\n')] });
   expect(err).toBe(
-    'barnabas: this listener asks for credentials: give --profile a file with security.protocol, sasl.username and sasl.password, and see that they are right [SASL_AUTHENTICATION_FAILED]\n',
+    'barnabas: This listener requires authentication: give --profile a file with security.protocol, sasl.username and sasl.password, and see that they are right [SASL_AUTHENTICATION_FAILED]\n',
   );
   expect(code).toBe(1);
 });

@@ -80,7 +80,7 @@ test('a client that ends or stays away is forgotten', async () => {
 test("another user's values are neither replaced nor forgotten", async () => {
   subscription('all', { metrics: 'producer.', 'interval.ms': '1000' });
   await push();
-  const refusal = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('that of another client') };
+  const refusal = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('belongs to another client') };
   const metrics = [{ name: 'producer.record.send.total', value: 8 }];
   await expect(push('one', { metrics }, 'eve')).rejects.toMatchObject(refusal);
   await expect(push('one', { terminating: true }, 'eve')).rejects.toMatchObject(refusal);

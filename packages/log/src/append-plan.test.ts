@@ -133,7 +133,7 @@ describe('appending as leader', () => {
   it('takes an append of an old epoch for a fault, not for a client’s error', async () => {
     const log = await world.open();
     world.append(log, ['a'], { leaderEpoch: 3 });
-    expect(() => world.append(log, ['b'], { leaderEpoch: 2 })).toThrow('a leader appends in the latest epoch');
+    expect(() => world.append(log, ['b'], { leaderEpoch: 2 })).toThrow('latest leader epoch');
   });
 });
 

@@ -373,6 +373,6 @@ describe('a new replica of a tiered log', () => {
     const follower = await follow(leader, new MemoryObjects());
     expect([follower.tier.isUsed, follower.tier.canAdoptRemotePart]).toEqual([false, false]);
     expect(await follower.records()).toEqual(await leader.records());
-    expect(follower.world.warnings).toEqual([expect.stringContaining('copies the whole log')]);
+    expect(follower.world.warnings).toEqual([expect.stringContaining('replicating the whole log')]);
   });
 });

@@ -126,5 +126,5 @@ it('name the records that damage has taken, and the key that is missing', async 
   for await (const entry of dumpLog(directory, { factory })) dumped.push(entry.kind);
   expect(dumped.filter((kind) => kind === 'batch')).toHaveLength(39);
   const other = new MasterKeys([{ name: '2027', bytes: Buffer.alloc(32, 2) }]);
-  await expect(open(other).manager()).rejects.toThrow(/encrypted with the key 2026, which was not given/);
+  await expect(open(other).manager()).rejects.toThrow(/encrypted with the key 2026, which was not provided/);
 });

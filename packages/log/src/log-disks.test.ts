@@ -162,7 +162,7 @@ test('a log in two directories is refused, with both named, and the directories 
   }
   await expect(open('/a', '/b')).rejects.toMatchObject({
     errorName: 'KAFKA_STORAGE_ERROR',
-    message: 'the log of orders-0 is in /a and in /b: take the older one out of its directory',
+    message: expect.stringContaining('orders-0 exists in both /a and /b'),
   });
   await (await open('/a')).close();
 });

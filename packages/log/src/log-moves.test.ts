@@ -101,7 +101,7 @@ test('a log that is not open moves, and one that is not here yet is made where i
   await logs.openLog(other, DEFAULT_LOG_CONFIG);
   expect(await directoryOf(logs)).toEqual(['/b']);
   expect(await readAll(await logs.openLog(LOG, DEFAULT_LOG_CONFIG))).toEqual(['a']);
-  expect(() => logs.moveLog(LOG, '/c')).toThrow('this broker keeps no logs in /c: it has /a,/b');
+  expect(() => logs.moveLog(LOG, '/c')).toThrow(/\/c is not a log directory.*\/a,\/b/);
   await logs.close();
 });
 

@@ -115,7 +115,7 @@ describe('leader epochs', () => {
     epochs.logStartMoved(5);
     epochs.appended(2, 5);
     expect(epochs.starts).toEqual([{ leaderEpoch: 2, startOffset: 5 }]);
-    expect(() => epochs.appended(1, 9)).toThrow('never go back');
+    expect(() => epochs.appended(1, 9)).toThrow('epochs must increase');
   });
 });
 

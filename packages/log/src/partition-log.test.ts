@@ -77,7 +77,7 @@ describe('truncation', () => {
     log.noteHighWatermark(3);
     await log.truncateTo(2);
     expect(log.highWatermark).toBe(2);
-    expect(() => log.noteHighWatermark(3)).toThrow('not above the log end');
+    expect(() => log.noteHighWatermark(3)).toThrow('must not exceed the log end');
   });
 });
 

@@ -82,7 +82,7 @@ describe('recovery after a crash', () => {
       (error: unknown) => error,
     );
     expect(refused).toMatchObject({
-      message: expect.stringMatching(/the stored batch is damaged .* fails its CRC.*let it be fetched again/),
+      message: expect.stringMatching(/the stored batch is damaged .* fails its CRC.*in-sync replica/),
     });
   });
 
@@ -102,7 +102,7 @@ describe('recovery after a crash', () => {
     disk().corrupt(batchKey(4), flip);
     log = await world.open();
     expect(log.logEndOffset).toBe(4);
-    expect(world.warnings).toContain('the torn end of a partition log was cut off');
+    expect(world.warnings).toContain('Truncated a torn write at the end of a partition log');
     await world.append(log, ['again']).stable;
     world.crash();
     expect(await readAll(await world.open())).toEqual([...values(4), 'again']);
@@ -224,7 +224,7 @@ describe('recovery after a crash', () => {
     const reopened = await world.open();
     expect([reopened.logEndOffset, reopened.highWatermark]).toEqual([2, 2]);
     expect(world.warnings).toContain(
-      'a partition log ends below its last high watermark: records that consumers saw are missing',
+      'Partition log ends below its last high watermark; records that were visible to consumers are missing',
     );
   });
 });

@@ -110,7 +110,7 @@ test('compaction leaves them, and a topic that is compacted takes none that wait
   expect(await compact()).toEqual(['k', 'k', 'end']);
   world.time.advance(2 * DAY + 1);
   expect(await compact()).toEqual(['k', 'end']);
-  expect(() => append(log, 'k', { delayMs: 8 * DAY })).toThrow('for longer delays take a topic with cleanup.policy');
+  expect(() => append(log, 'k', { delayMs: 8 * DAY })).toThrow(/7 days.*cleanup.policy=delete/);
 });
 
 test('those that a deletion takes away before their time are counted', async () => {

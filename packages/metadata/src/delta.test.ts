@@ -119,8 +119,8 @@ describe('a record that does not fit is a fault, never skipped', () => {
   const partition = (number: number) =>
     internal.PartitionRecord.create({ topicId: 'A', partition: number, replicas: [1], isr: [1], leader: 1 });
   const cases: readonly (readonly [string, internal.MetadataRecord[], RegExp])[] = [
-    ['an unknown type', [{ record: undefined }], /type that this version does not know: upgrade/],
-    ['a topic twice', [topic, topic], /a topic name is used once/],
+    ['an unknown type', [{ record: undefined }], /record type .* not support. Upgrade/],
+    ['a topic twice', [topic, topic], /topic names must be unique/],
     ['a partition of no topic', [{ record: { $case: 'partition', partition: partition(0) } }], /the topic of a record/],
     ['a partition too far', [topic, { record: { $case: 'partition', partition: partition(1) } }], /created in order/],
     [
@@ -133,16 +133,16 @@ describe('a record that does not fit is a fault, never skipped', () => {
       [{ record: { $case: 'brokerRegistrationChange', brokerRegistrationChange: { brokerId: 1, brokerEpoch: 1 } } }],
       /a registered broker/,
     ],
-    ['a configuration of no topic', [{ record: { $case: 'config', config } }], /a configured topic exists/],
+    ['a configuration of no topic', [{ record: { $case: 'config', config } }], /configured topic must exist/],
     [
       'a configuration of nothing',
       [{ record: { $case: 'config', config: { ...config, resourceType: kinds.UNSPECIFIED } } }],
-      /names its kind/,
+      /must specify its resource type/,
     ],
     [
       'producer ids twice',
       [{ record: { $case: 'producerIds', producerIds: { brokerId: 1, brokerEpoch: 1, nextProducerId: 0 } } }],
-      /handed out once/,
+      /allocated only once/,
     ],
     [
       'a newer metadata.version',
@@ -155,7 +155,7 @@ describe('a record that does not fit is a fault, never skipped', () => {
         { record: { $case: 'clusterId', clusterId: { clusterId: 'a' } } },
         { record: { $case: 'clusterId', clusterId: { clusterId: 'b' } } },
       ],
-      /keeps its id/,
+      /cluster id must not change/,
     ],
   ];
   test.each(cases)('%s', (_name, records, message) => {

@@ -56,11 +56,11 @@ test.each([
   [{ 'consumer.session.timeout.ms': undefined, 'consumer.heartbeat.interval.ms': '10000' }, undefined],
   [
     { 'consumer.session.timeout.ms': '29999' },
-    'consumer.session.timeout.ms is 29999: it must be at least 30000, by group.consumer.min.session.timeout.ms',
+    'consumer.session.timeout.ms is 29999, but must be at least 30000 (group.consumer.min.session.timeout.ms)',
   ],
   [
     { 'consumer.heartbeat.interval.ms': '10001' },
-    'consumer.heartbeat.interval.ms is 10001: it must be at most 10000, by group.consumer.max.heartbeat.interval.ms',
+    'consumer.heartbeat.interval.ms is 10001, but must be at most 10000 (group.consumer.max.heartbeat.interval.ms)',
   ],
 ])('%j for one group', (changes: Record<string, string | undefined>, problem) => {
   const check = () => checkGroupLimits(changes, LIMITS);

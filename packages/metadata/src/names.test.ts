@@ -15,7 +15,7 @@ test.each([
   ['a b', /a character other than/],
   ['a/b', /a character other than/],
   ['täglich', /a character other than/],
-  ['a\n', /"a\\n" has a character/],
+  ['a\n', /"a\\n" contains a character/],
 ])('%j is refused', (name, problem) => {
   expect(topicNameProblem(name)).toMatch(problem);
 });

@@ -32,8 +32,12 @@ test.each([
 
 test('connections are counted by address, everything else by user and client', () => {
   checkQuotaKey({ ip: null }, 'connection_creation_rate');
-  expect(() => checkQuotaKey({ ip: null }, 'producer_byte_rate')).toThrow('addresses have no quota producer_byte_rate');
-  expect(() => checkQuotaKey({ user: 'ann' }, 'connection_creation_rate')).toThrow('users and clients have no quota');
+  expect(() => checkQuotaKey({ ip: null }, 'producer_byte_rate')).toThrow(
+    'producer_byte_rate does not apply to IP addresses',
+  );
+  expect(() => checkQuotaKey({ user: 'ann' }, 'connection_creation_rate')).toThrow(
+    'does not apply to users or clients',
+  );
 });
 
 test('quotas are found by the parts of their entity', () => {
@@ -53,5 +57,5 @@ test('quotas are found by the parts of their entity', () => {
   expect(find([user({ $case: 'default', default: true })])).toEqual(['']);
   expect(find([user(), { entityType: 'client-id', match: undefined }])).toEqual(['ann+web']);
   expect(() => find([user(), user()])).toThrow('twice');
-  expect(() => find([{ entityType: 'group', match: undefined }])).toThrow('none of user');
+  expect(() => find([{ entityType: 'group', match: undefined }])).toThrow('not one of user');
 });

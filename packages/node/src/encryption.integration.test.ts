@@ -96,8 +96,8 @@ test('a node with a key writes nothing in clear text, takes a new one, and names
   await fill(SECRET);
   expect([SECRET, 'patients', 'ward'].map(isOnDisk)).toEqual([false, false, false]);
   await stop();
-  await expect(start()).rejects.toThrow('is encrypted with the key first, and no keys were given');
-  await expect(start(SECOND)).rejects.toThrow('is encrypted with the key first, which was not given');
+  await expect(start()).rejects.toThrow('is encrypted with the key first, but no keys were provided');
+  await expect(start(SECOND)).rejects.toThrow('is encrypted with the key first, which was not provided');
   const { renewed } = await start(SECOND + FIRST);
   expect(await read()).toEqual([1, SECRET]);
   await renewed;

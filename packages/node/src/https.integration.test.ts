@@ -214,5 +214,5 @@ test('a node without a certificate for it does not start', async () => {
   const refused = (more: Record<string, unknown>) =>
     expect(start('refused', { config: { ...config, ...more } })).rejects;
   await refused(without).toThrow(/HTTP cannot serve TLS: .*ssl\.keystore\.location/);
-  await refused({ 'ssl.keystore.key': certified('other').key }).toThrow('TLS certificates cannot be used');
+  await refused({ 'ssl.keystore.key': certified('other').key }).toThrow('Cannot use the TLS certificates');
 });

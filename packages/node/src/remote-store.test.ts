@@ -36,7 +36,9 @@ test('segments are uploaded with the configured KMS key', async () => {
 
 test('encryption settings that would have no effect are rejected', () => {
   expect(() => open({ [KMS_KEY]: 'alias/logs', 'remote.log.storage.sse': 'AES256' })).toThrow('Set it to aws:kms');
-  expect(() => open({ [KMS_KEY]: 'alias/logs', 'remote.log.storage.location': '/mnt/logs' })).toThrow('needs a bucket');
+  expect(() => open({ [KMS_KEY]: 'alias/logs', 'remote.log.storage.location': '/mnt/logs' })).toThrow(
+    'requires a bucket',
+  );
 });
 
 test('missing credentials are logged at startup', async () => {

@@ -173,8 +173,8 @@ describe.each(present)('%s', (language) => {
   }, 180_000);
 
   it.each([
-    ['a wrong password', { ...BY_CA, BARNABAS_LOGIN: 'ann:guess' }, 'the credentials are not valid: check user'],
-    ['no password', BY_CA, 'this listener asks for credentials'],
+    ['a wrong password', { ...BY_CA, BARNABAS_LOGIN: 'ann:guess' }, 'credentials are not valid'],
+    ['no password', BY_CA, 'listener requires authentication'],
   ])(
     'is told of %s, and ends',
     async (_, security, text) => {

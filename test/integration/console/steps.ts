@@ -338,7 +338,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await ann.button('Produce').click();
     const dialog = ann.page.getByRole('dialog');
     await dialog.getByRole('button', { name: 'Produce' }).click();
-    await dialog.getByText('may not WRITE TOPIC orders').waitFor();
+    await dialog.getByText('not authorized to WRITE TOPIC orders').waitFor();
     await ann.page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'detached' });
     ann.check();

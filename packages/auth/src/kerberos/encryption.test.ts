@@ -27,12 +27,12 @@ test.each([17, 18, 19, 20])('type %i opens what it has closed, and nothing else'
     const text = Buffer.alloc(length, 'a letter');
     const closed = key.encrypt(2, text);
     expect(key.decrypt(2, closed)).toEqual(text);
-    expect(() => key.decrypt(3, closed)).toThrow('another key');
+    expect(() => key.decrypt(3, closed)).toThrow('different key');
     closed[length] = (closed[length] ?? 0) ^ 1;
-    expect(() => key.decrypt(2, closed)).toThrow('another key');
+    expect(() => key.decrypt(2, closed)).toThrow('different key');
   }
 });
 
 test('keys of older types are refused', () => {
-  expect(() => new KerberosKey(23, Buffer.alloc(16))).toThrow('no key of a type that is taken: 23');
+  expect(() => new KerberosKey(23, Buffer.alloc(16))).toThrow('unsupported key of encryption type 23');
 });

@@ -141,14 +141,14 @@ test('a client that wants to know the server gets proof first', async () => {
 });
 
 test.each([
-  ['an old one', { endsAt: NOW - 6 * MINUTE }, 'has expired: get a new one with kinit'],
-  ['one of a slow clock', { madeAt: NOW - 6 * MINUTE }, 'clocks of client and server differ'],
+  ['an old one', { endsAt: NOW - 6 * MINUTE }, 'has expired'],
+  ['one of a slow clock', { madeAt: NOW - 6 * MINUTE }, 'Clock skew'],
   ['one that is not valid yet', { ticketFlags: 1 << 24 }, 'is not valid yet'],
   ['one for another service', { service: 'http/gate' }, 'no key for http/gate@CASTLE'],
-  ['one of an old type', { type: 23 }, 'no key of the ticket’s encryption type 23'],
-  ['one of another key', { key: Buffer.alloc(32, 9) }, 'made with another key than the keytab’s'],
+  ['one of an old type', { type: 23 }, 'encryption type 23'],
+  ['one of another key', { key: Buffer.alloc(32, 9) }, 'key that is not in the keytab'],
   ['one of somebody else', { claims: 'bob' }, 'belongs to another client'],
-  ['one by unknown ways', { realm: 'ABROAD', way: 'BETWEEN' }, 'no KDC vouches'],
+  ['one by unknown ways', { realm: 'ABROAD', way: 'BETWEEN' }, 'transited realms'],
 ])('%s is refused', async (_, facts, why) => {
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(why) };
   await expect(server().begin().answer(ticket(facts))).rejects.toMatchObject(failure);
@@ -173,7 +173,7 @@ test('a client proves that it has the ticket’s key, and gets no layer', async 
   const other = new KerberosKey(18, Buffer.alloc(32, 5));
   await expect((await begun()).answer(signed(NO_LAYER, other))).rejects.toThrow('is not signed');
   await expect((await begun()).answer(NO_LAYER)).rejects.toThrow('is not signed');
-  await expect((await begun()).answer(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('use TLS');
+  await expect((await begun()).answer(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('Use TLS');
 });
 
 test('users are named as before, or by Kafka’s rules', async () => {
@@ -185,6 +185,6 @@ test('users are named as before, or by Kafka’s rules', async () => {
   expect(await nameBy(rules, { client: 'Ann/ADMIN' })).toBe('User:ann');
   expect(await nameBy(rules, { realm: 'ABROAD' })).toBe('User:ANN-ABROAD');
   expect(await nameBy(rules)).toBe('User:ann');
-  await expect(nameBy('DEFAULT', { realm: 'ABROAD' })).rejects.toThrow('no rule of sasl.kerberos.principal.to.local');
+  await expect(nameBy('DEFAULT', { realm: 'ABROAD' })).rejects.toThrow('No rule in sasl.kerberos.principal.to.local');
   expect(() => server('RULE:[1:$1')).toThrow('"RULE:[1:$1" is not');
 });

@@ -39,7 +39,7 @@ test('keys are read, past holes, and again when the file has changed', () => {
 });
 
 test.each([
-  ['holds no key', () => save()],
+  ['contains no key', () => save()],
   ['is damaged', () => save(entry('gate', 1).subarray(0, 30))],
   ['cannot be read', () => rmSync(file)],
 ])('a keytab that %s', (why, make) => {

@@ -83,7 +83,9 @@ describe('OAUTHBEARER', () => {
     writeSet(unknown, {}, { kty: 'RSA', kid: 'broken' }, { ...key, use: 'enc' }, { ...key, use: 'sig', alg: 'RS256' });
     expect(await mechanism().authenticate(token(claims()))).toBeDefined();
     writeSet(unknown);
-    await expect(mechanism().authenticate(token(claims()))).rejects.toThrow('key "pq" of type "AKP" is not understood');
+    await expect(mechanism().authenticate(token(claims()))).rejects.toThrow(
+      'key "pq" of type "AKP" cannot be imported',
+    );
   });
 
   test('a key is for its algorithm alone', async () => {

@@ -100,6 +100,6 @@ test('the command prints a profile that logs in, and says what it does not do', 
   });
   expect(await run(['delegation-tokens', 'create', '--owner', 'ann'], { environment })).toMatchObject({
     code: 1,
-    err: expect.stringContaining('is no principal as User:name'),
+    err: expect.stringContaining('is not a valid principal'),
   });
 });

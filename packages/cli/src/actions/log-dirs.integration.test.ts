@@ -84,9 +84,14 @@ test('a plan puts logs into directories', async () => {
 test('a directory, a broker and a partition that are not there are named', async () => {
   const [there] = disks;
   const failures = [
-    ['0', '/nowhere', '1', `this broker keeps no logs in /nowhere: it has ${disks.join(',')} [LOG_DIR_NOT_FOUND]`],
-    ['7', there, '1', 'there is no partition 7 of topic clicks'],
-    ['0', there, '5', 'there is no broker 5'],
+    [
+      '0',
+      '/nowhere',
+      '1',
+      `/nowhere is not a log directory of this broker. Its log directories are: ${disks.join(',')} [LOG_DIR_NOT_FOUND]`,
+    ],
+    ['7', there, '1', 'clicks has no partition 7'],
+    ['0', there, '5', 'Broker 5 is not registered'],
   ] as const;
   for (const [partition, directory, broker, message] of failures) {
     const { code, err } = await barnabas('log-dirs', 'move', 'clicks', partition, directory, '--broker', broker);

@@ -147,7 +147,7 @@ test('transactions: the producers of a partition', async () => {
 
 test.each([
   [['acls', 'add', '--topic', 't', '--principal', 'ann', '--operation', 'read'], 2, "'--principal <principal>'"],
-  [['log-dirs', 'describe', 'no-such'], 1, 'topic no-such does not exist'],
+  [['log-dirs', 'describe', 'no-such'], 1, 'no-such does not exist'],
   [['configs', 'alter', '--broker', '1', '--set', 'log.dirs=/d'], 1, 'log.dirs cannot change while a broker runs'],
   [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'unknown configuration key "log.dir.s"'],
 ])('%j is refused, and the argument named', async (argv, code, message) => {

@@ -100,7 +100,7 @@ test('quotas are set with the options of kafka-configs, and shown by whose they 
     /\n<default> +web +consumer_byte_rate +1\n$/,
   );
   const refused = await configs('alter', '--ip', '127.0.0.1', '--set', 'producer_byte_rate=1');
-  expect(refused).toMatchObject({ code: 1, text: expect.stringContaining('addresses have no quota') });
+  expect(refused).toMatchObject({ code: 1, text: expect.stringContaining('does not apply to IP addresses') });
   expect((await configs('alter', '--entity-type', 'users', '--set', 'producer_byte_rate=1')).code).toBe(2);
   expect((await configs('describe', '--entity-type', 'people')).code).toBe(2);
 });

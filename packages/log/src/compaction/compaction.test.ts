@@ -496,7 +496,7 @@ test('a key map tells keys apart and knows when it is full', () => {
     47,
     undefined,
   ]);
-  expect(() => map.put(Buffer.from('k1'), 1)).toThrow('offsets of a key grow');
+  expect(() => map.put(Buffer.from('k1'), 1)).toThrow('offsets of a key must increase');
   map.clear();
   expect([map.size, map.get(Buffer.from('k0'))]).toEqual([0, undefined]);
 });

@@ -190,7 +190,7 @@ describe('any node', () => {
   });
 
   it('does not begin with a log from a later term than it remembers', () => {
-    expect(() => makeCore({}, { entries: entries(3) })).toThrow('no entry on disk is from a later term');
+    expect(() => makeCore({}, { entries: entries(3) })).toThrow('later term than the stored term');
   });
 
   it('never stands without a vote, however long it hears no leader', () => {

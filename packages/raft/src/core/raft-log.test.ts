@@ -58,7 +58,7 @@ describe('RaftLog', () => {
   it('never replaces a committed entry', () => {
     const log = new RaftLog(START, entries(1, 1));
     log.commitTo(2);
-    expect(() => log.accept(0, [entry(1, 2)])).toThrow('no committed entry is replaced');
+    expect(() => log.accept(0, [entry(1, 2)])).toThrow('committed entry must not be replaced');
   });
 
   it('does not take entries for stable that were replaced while they were written', () => {
@@ -87,7 +87,7 @@ describe('RaftLog', () => {
   });
 
   it('says so when it is shorter than the leader knows it to be', () => {
-    expect(() => new RaftLog(START, entries(1)).commitTo(2)).toThrow('lost entries that it had acknowledged');
+    expect(() => new RaftLog(START, entries(1)).commitTo(2)).toThrow('has lost entries');
   });
 
   it('slices by bytes, one entry at least', () => {
@@ -115,8 +115,8 @@ describe('RaftLog', () => {
   it('refuses a snapshot of what was not applied, and one that takes it back', () => {
     const log = new RaftLog(START, entries(1, 1, 1));
     log.commitTo(3);
-    expect(() => log.compact({ index: 3, term: 1 }, 0)).toThrow('only what was applied');
-    expect(() => log.restore({ index: 3, term: 1 }, NO_MEMBERS)).toThrow('never takes a log back');
+    expect(() => log.compact({ index: 3, term: 1 }, 0)).toThrow('only applied entries');
+    expect(() => log.restore({ index: 3, term: 1 }, NO_MEMBERS)).toThrow('ahead of the commit index');
   });
 
   it('is replaced by a leader’s snapshot, and goes on behind it', () => {

@@ -85,7 +85,7 @@ describe('a broken rule is found', () => {
     ['an entry of an earlier term commits', 4, new CommitsByAnOldTerm(), 'own term'],
     ['a vote is given however little the candidate holds', 3, new VotesForAnybody(), 'committed|replaced|same|lost'],
     ['a node votes twice in a term', 17, new VotesTwice(), 'votes once'],
-    ['a snapshot takes a log back', 16, new AppliesSnapshotsBackwards(), 'never takes a log back'],
+    ['a snapshot takes a log back', 16, new AppliesSnapshotsBackwards(), 'ahead of the commit index'],
     [
       'a change of the membership is committed by its leader alone',
       1,

@@ -79,7 +79,7 @@ describe('RaftStorage', () => {
     const another = RaftStorage.open(store, { clusterId: 'castle', nodeId: 8 }, logger);
     await expect(another).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
     const foreign = await disks.open('foreign');
-    await expect(RaftStorage.open(foreign, IDENTITY, logger)).rejects.toThrow('does not say whose it is');
+    await expect(RaftStorage.open(foreign, IDENTITY, logger)).rejects.toThrow('node identity is missing');
   });
 
   it('refuses a disk of an earlier format, and says so', async () => {

@@ -28,7 +28,7 @@ describe('a Kafka client on a gRPC port', () => {
     }
     expect(warnings).toEqual([
       [
-        expect.stringContaining('this port speaks gRPC'),
+        expect.stringContaining('this port serves gRPC'),
         {
           host: '127.0.0.1',
           apiKey: 18,

@@ -4,7 +4,7 @@ import { BarnabasError } from '@barnabas/protocol';
 export function notAuthenticated(): BarnabasError {
   return new BarnabasError(
     'SASL_AUTHENTICATION_FAILED',
-    'Authentication failed: invalid credentials. Check the user name and password, or the token.',
+    'The credentials are not valid. Check the user name and password, or the token.',
   );
 }
 

@@ -26,7 +26,7 @@ describe('PLAIN', () => {
     );
     expect(new Set(answers.map((error) => (error as Error).message)).size).toBe(1);
     expect(answers[0]).toMatchObject(refused);
-    expect(() => authenticator.authenticate(undefined)).toThrow('asks for credentials');
+    expect(() => authenticator.authenticate(undefined)).toThrow('requires authentication');
   });
 
   test('users of the metadata log are checked once, and gone at once when they are removed', async () => {
@@ -124,7 +124,7 @@ describe('what a client is told in Kafka’s keys', () => {
         'ssl.enabled.protocols': 'TLSv1.2',
         'ssl.cipher.suites': 'TLS_AES_128_GCM_SHA256',
       },
-      'no suite of TLSv1.2',
+      'no cipher suite for the versions in ssl.enabled.protocols (TLSv1.2)',
     ],
     [{ 'ssl.protocol': 'TLS' }, 'ssl.protocol is no key'],
   ])('%j is refused', (settings, message) => {

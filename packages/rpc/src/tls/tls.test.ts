@@ -232,7 +232,7 @@ describe('renewal', () => {
     made.refresh();
     made.refresh();
     made.close();
-    expect(warnings).toEqual([expect.stringContaining('holds no PEM certificate')]);
+    expect(warnings).toEqual([expect.stringContaining('contains no PEM certificate')]);
     expect(days[0]).toBeGreaterThan(29.9);
     expect(days[0]).toBeLessThan(30);
   });
@@ -240,9 +240,9 @@ describe('renewal', () => {
 
 test.each<[CertificateSources, string]>([
   [{ keystoreLocation: '/nowhere/key.pem' }, 'ssl.keystore.location cannot be read'],
-  [{ certificateChain: serverKey.certificate }, 'holds no PEM private key'],
+  [{ certificateChain: serverKey.certificate }, 'contains no PEM private key'],
   [{ certificateChain: serverKey.certificate, key: clientKey.key }, 'key values mismatch'],
-  [{ truststoreCertificates: 'none' }, 'the truststore holds no PEM certificate'],
+  [{ truststoreCertificates: 'none' }, 'the truststore contains no PEM certificate'],
 ])('certificates that cannot be used are refused at once: %#', (sources, message) => {
   expect(() => new CertificateStore({ name: 'TEST', sources })).toThrow(message);
 });
@@ -262,12 +262,12 @@ describe('ssl.principal.mapping.rules', () => {
   });
 
   test.each(['', 'RULE:^CN=(.*)$', 'RULE:^CN=(.*$/$1/', 'DEFAULTS', 'RULE:a/b/X'])('refuses %j', (rules) => {
-    expect(() => new PrincipalMapper(rules)).toThrow('ssl.principal.mapping.rules must be');
+    expect(() => new PrincipalMapper(rules)).toThrow(/Invalid rule .* in ssl.principal.mapping.rules/);
   });
 
   test('a subject that no rule matches is refused', () => {
     const ofKafka = new PrincipalMapper('RULE:^1.2.840.113549.1.9.1=#[0-9a-f]+,CN=(.*)$/$1/');
     expect(ofKafka.principalOf('emailAddress=a@b,CN=ann')).toBe('User:ann');
-    expect(() => new PrincipalMapper('RULE:^CN=(a)$/$1/').principalOf(subject)).toThrow('no rule of');
+    expect(() => new PrincipalMapper('RULE:^CN=(a)$/$1/').principalOf(subject)).toThrow('No rule in');
   });
 });

@@ -44,11 +44,11 @@ it('refuses an object that was changed, or has the name of another', async () =>
   const body = Buffer.from(memory.objects.get('a/1') ?? '');
   await objects.read('a/1', 0, 10);
   memory.objects.set('a/2', body);
-  await expect(objects.read('a/2', 0, 10)).rejects.toThrow('a/2 is not what was written');
+  await expect(objects.read('a/2', 0, 10)).rejects.toThrow('a/2 failed its integrity check');
   const changed = Buffer.from(body);
   changed.writeUInt8(changed.readUInt8(70_000) ^ 1, 70_000);
   memory.objects.set('a/1', changed);
-  await expect(objects.read('a/1', 0, ALL)).rejects.toThrow('a/1 is not what was written');
+  await expect(objects.read('a/1', 0, ALL)).rejects.toThrow('a/1 failed its integrity check');
 });
 
 it('reads an object that another node has put again', async () => {

@@ -167,7 +167,7 @@ describe('keys', () => {
   it('can be changed, and the old one thrown away once the database is renewed', async () => {
     await expect(all(stores(SECOND))).rejects.toMatchObject({
       kind: 'wrong-key',
-      message: expect.stringContaining('encrypted with the key first, which was not given'),
+      message: expect.stringContaining('encrypted with the key first, which was not provided'),
     });
     const both = stores(SECOND, FIRST);
     expect(await all(both)).toEqual([`a=${SECRET}`]);
@@ -177,8 +177,8 @@ describe('keys', () => {
   });
 
   it.each([
-    ['none', stores(), 'no keys were given: name a file with it (encryption.keys.location'],
-    ['another of its name', stores({ ...SECOND, name: 'first' }), 'another key than the one that is called first now'],
+    ['none', stores(), 'no keys were provided: specify a key file that contains it (encryption.keys.location'],
+    ['another of its name', stores({ ...SECOND, name: 'first' }), 'different value of the key first'],
   ])('that are %s are an error that names the key, and change nothing', async (_, factory, text) => {
     await expect(factory.open(location)).rejects.toMatchObject({
       kind: 'wrong-key',

@@ -336,7 +336,7 @@ describe('in memory, with machines that die', () => {
       fc.asyncProperty(fc.nat(whole.length - 1), fc.nat(7), async (byte, bit) => {
         const bytes = Buffer.from(whole);
         bytes.writeUInt8(bytes.readUInt8(byte) ^ (1 << bit), byte);
-        expect((await changed(bytes)).damage).toContain('are not what was written');
+        expect((await changed(bytes)).damage).toContain('are corrupt');
         // A part of the last append is what a machine leaves that dies.
         const torn = await changed(whole.subarray(0, byte));
         expect([torn.damage, torn.puts.get('s1')?.length ?? 0]).toEqual([undefined, expect.any(Number)]);

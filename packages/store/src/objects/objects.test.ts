@@ -112,10 +112,10 @@ it('signs requests to a bucket, tries again what may pass, and tells what does n
 
 it('says what is wrong with a location', () => {
   expect(() => openObjectStore({ ...settings, location: 'gs://bucket' })).toThrow(
-    'neither s3://bucket/prefix nor a folder',
+    's3://bucket/prefix URL nor a directory',
   );
   const encryption = { algorithm: 'AES256' } as const;
-  expect(() => openObjectStore({ ...settings, location: folder, encryption })).toThrow('needs a bucket');
+  expect(() => openObjectStore({ ...settings, location: folder, encryption })).toThrow('requires a bucket');
 });
 
 it('does not take a file that is being written for an object', async () => {

@@ -82,12 +82,12 @@ test('a damaged entry is named; the dump goes on behind it, and the image ends b
   const items = await dump(store);
   const index = at + 1;
   expect(items.filter(({ kind }) => kind === 'corrupt')).toEqual([
-    { kind: 'corrupt', index, why: 'it fails its checksum' },
+    { kind: 'corrupt', index, why: 'the entry fails its checksum' },
   ]);
   expect(JSON.stringify(items)).toContain('group-39');
   expect(items.at(-1)).toEqual({ kind: 'unfinished', index: entries.length });
   const stored = await readStoredMetadata(store, DIRECTORY);
-  expect(stored?.problem).toBe(`entry ${index} of the log is damaged: it fails its checksum`);
+  expect(stored?.problem).toBe(`entry ${index} of the log is damaged: the entry fails its checksum`);
   expect(stored?.image.configs.groups.size).toBe(19);
 });
 
