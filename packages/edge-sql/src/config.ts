@@ -29,7 +29,7 @@ export const sqlConfig = defineConfig(
     {
       key: 'postgres.listener',
       holds: (config) => config['postgres.listener'] === null || config['sql.enable'] !== false,
-      allowed: 'not given where sql.enable is false',
+      allowed: 'unset when sql.enable is false',
     },
   ],
 );

@@ -158,7 +158,10 @@ export class SqlSite {
   async open(who: Parameters<LocalServer['open']>[0], known?: CallContext['caller']): Promise<SqlSession> {
     const around = this.#around;
     if (around === undefined) {
-      throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway runs no SQL: ask one that has sql.enable=true');
+      throw new BarnabasError(
+        'UNSUPPORTED_VERSION',
+        'SQL is not enabled on this gateway. Use a gateway that has sql.enable=true.',
+      );
     }
     const { engine, module } = await this.#run(around);
     const { localServer, access } = around;

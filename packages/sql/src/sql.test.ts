@@ -195,7 +195,7 @@ test('UNION binds from the left, and ORDER BY, LIMIT and EMIT are of the whole',
     parts: [{ limit: 1 }, { distinctParts: 2 }],
   });
   expect(query(`(${a} LIMIT 1) LIMIT 2`)).toMatchObject({ limit: 2, parts: [{ limit: 1 }] });
-  expect(() => query(`${a}${` UNION ALL ${a}`.repeat(100)}`)).toThrow('100 queries at most');
+  expect(() => query(`${a}${` UNION ALL ${a}`.repeat(100)}`)).toThrow('at most 100 queries');
   expect(query(`(${a})`)).toMatchObject({ orderBy: [], from: { name: 'b' } });
 });
 
@@ -257,7 +257,7 @@ test('casts and units are those of PostgreSQL', async () => {
     await values("EXTRACT(isodow FROM TIMESTAMP '2024-01-07'), DATE_PART('days', TIMESTAMP '2024-01-07')"),
   ).toEqual([7, 7]);
   await expect(values("DATE_TRUNC('dya', at)")).rejects.toThrow(
-    '"dya" is no unit here: there are second, minute, hour',
+    '"dya" is not supported here; the valid units are second, minute, hour',
   );
 });
 
@@ -322,29 +322,33 @@ function follow(sql: string, input: readonly InputRecord[] = []): unknown[] {
 }
 
 test.each([
-  ['SELECT usr FROM clicks', 'column 8', 'there is no column usr: there are user, page'],
-  ['SELECT user, count(*) FROM clicks', 'column 8', 'add it to GROUP BY'],
-  ['SELECT user FROM click', 'column 18', 'CREATE STREAM makes one'],
-  ['SELECT user + 1 FROM clicks', 'column 13', 'has to be a number'],
+  ['SELECT usr FROM clicks', 'column 8', 'column usr does not exist; available columns: user, page'],
+  ['SELECT user, count(*) FROM clicks', 'column 8', 'user must appear in GROUP BY'],
+  ['SELECT user FROM click', 'column 18', 'CREATE STREAM'],
+  ['SELECT user + 1 FROM clicks', 'column 13', 'expected a number'],
   ['SELECT nosuch(user) FROM clicks', 'column 8', 'SHOW FUNCTIONS'],
   ['SELECT user FROM clicks c JOIN orders o ON c.user = o.buyer', 'column 27', 'WITHIN'],
-  ["SELECT 'abc FROM clicks", 'column 8', 'never closed'],
-  ['SELECT user FROM clicks WHERE user = ', 'the end', 'an expression is missing'],
-  ["SELECT user FROM clicks WHERE rowtime > '31.01.2020'", 'column', "is no TIMESTAMP: write '2026-07-01 12:00'"],
-  ["SELECT TIMESTAMP 'soon' FROM clicks", 'column', '"soon" is no TIMESTAMP'],
-  ['SELECT min(city) FROM users GROUP BY name', 'column 8', 'COUNT, SUM and AVG'],
-  ['SELECT * FROM clicks GROUP BY user', 'column 8', 'name the columns'],
-  ['SELECT clicks.user.name FROM clicks', 'column 19', 'written clicks.user->name'],
+  ["SELECT 'abc FROM clicks", 'column 8', 'unterminated'],
+  ['SELECT user FROM clicks WHERE user = ', 'the end', 'expected an expression'],
+  [
+    "SELECT user FROM clicks WHERE rowtime > '31.01.2020'",
+    'column',
+    "is not a valid TIMESTAMP; write '2026-07-01 12:00'",
+  ],
+  ["SELECT TIMESTAMP 'soon' FROM clicks", 'column', '"soon" is not a valid TIMESTAMP'],
+  ['SELECT min(city) FROM users GROUP BY name', 'column 8', 'COUNT, SUM or AVG'],
+  ['SELECT * FROM clicks GROUP BY user', 'column 8', 'list the columns'],
+  ['SELECT clicks.user.name FROM clicks', 'column 19', 'write clicks.user->name'],
   ['SELECT 1', 'column 1', 'FROM is missing'],
-  ['SELECT user FROM clicks UNION ALL SELECT user, ms FROM clicks', 'column 35', '2 columns, and the first one has 1'],
+  ['SELECT user FROM clicks UNION ALL SELECT user, ms FROM clicks', 'column 35', 'has 2, and the first has 1'],
   [
     'SELECT user FROM clicks UNION ALL SELECT ms FROM clicks',
     'column 35',
-    '(user) is INTEGER here, and VARCHAR before',
+    '(user) is INTEGER in this query but VARCHAR',
   ],
-  ['SELECT user FROM clicks UNION SELECT user FROM clicks', 'column 1', 'here it is UNION ALL'],
-  ['SELECT name FROM users UNION ALL SELECT user FROM clicks', 'column 1', 'the rows of this query change'],
-  ['SELECT ms FROM clicks LIMIT 1 UNION ALL SELECT ms FROM clicks', 'column 31', 'put this one in ( )'],
+  ['SELECT user FROM clicks UNION SELECT user FROM clicks', 'column 1', 'use UNION ALL'],
+  ['SELECT name FROM users UNION ALL SELECT user FROM clicks', 'column 1', 'produces a table'],
+  ['SELECT ms FROM clicks LIMIT 1 UNION ALL SELECT ms FROM clicks', 'column 31', 'in parentheses'],
 ])('says what is wrong with %s, and where', (sql, place, why) => {
   let error: unknown;
   try {
@@ -417,10 +421,8 @@ test('texts of any kind are read or refused, and nothing else happens', async ()
     }),
     { seed: 7, numRuns: 3_000 },
   );
-  expect(() => parseStatements(`SELECT ${'('.repeat(100_000)}`)).toThrow('inside of each other');
+  expect(() => parseStatements(`SELECT ${'('.repeat(100_000)}`)).toThrow('nested more than');
   expect(() => parseStatements(`SELECT ${'- '.repeat(100_000)}1 FROM a`)).not.toThrow();
-  expect(() => parseStatements(`SELECT a FROM b WHERE ${'a = 1 OR '.repeat(10_000)}FALSE`)).toThrow(
-    'IN takes a long list',
-  );
+  expect(() => parseStatements(`SELECT a FROM b WHERE ${'a = 1 OR '.repeat(10_000)}FALSE`)).toThrow('use IN');
   expect(await run(`SELECT ms FROM clicks WHERE ${'ms = 1 OR '.repeat(2_000)}ms = 30`, CLICKS)).toEqual([[30]]);
 });

@@ -116,16 +116,16 @@ test('the command prints tables or JSON, and texts as they are', async () => {
 });
 
 test('callers see, read and write what they may', async () => {
-  await expect(rowsOf(ann, 'SELECT * FROM secret')).rejects.toThrow('there is no stream or table secret');
+  await expect(rowsOf(ann, 'SELECT * FROM secret')).rejects.toThrow('stream or table secret does not exist');
   expect(await rowsOf(admin, 'SELECT plan FROM secret')).toEqual([{ plan: 'x' }]);
   await rowsOf(admin, 'CREATE STREAM hidden (plan VARCHAR) WITH (topic=secret)');
   expect(await rowsOf(ann, 'SHOW STREAMS')).toEqual([]);
-  await expect(rowsOf(ann, 'SELECT * FROM hidden')).rejects.toThrow('there is no stream or table hidden');
-  await expect(rowsOf(ann, 'DROP STREAM hidden')).rejects.toThrow('there is no stream or table hidden');
+  await expect(rowsOf(ann, 'SELECT * FROM hidden')).rejects.toThrow('stream or table hidden does not exist');
+  await expect(rowsOf(ann, 'DROP STREAM hidden')).rejects.toThrow('stream or table hidden does not exist');
   await expect(rowsOf(ann, 'CREATE TABLE mine AS SELECT user, count(*) FROM clicks GROUP BY user')).rejects.toThrow(
-    'there is no stream or table clicks',
+    'stream or table clicks does not exist',
   );
-  await expect(rowsOf(ann, 'CREATE OR REPLACE STREAM hidden WITH (topic=clicks)')).rejects.toThrow('is there already');
+  await expect(rowsOf(ann, 'CREATE OR REPLACE STREAM hidden WITH (topic=clicks)')).rejects.toThrow('already exists');
   await rowsOf(ann, 'CREATE STREAM c WITH (topic=clicks)');
   const denied = { errorName: 'TOPIC_AUTHORIZATION_FAILED' };
   await expect(rowsOf(ann, 'CREATE TABLE mine AS SELECT user, count(*) FROM c GROUP BY user')).rejects.toMatchObject(
@@ -150,7 +150,7 @@ test('streams are put together: by UNION ALL, and by a query that adds to one', 
   ]);
   messages.length = 0;
   await say(`CREATE STREAM visits AS ${both}; INSERT INTO visits SELECT * FROM old EMIT CHANGES`);
-  expect(messages[1]).toBe('query insert_into_visits_1 adds to visits, until TERMINATE insert_into_visits_1');
+  expect(messages[1]).toMatch(/query insert_into_visits_1\b.* into visits\b.* TERMINATE insert_into_visits_1$/);
   const visits = () => rowsOf(admin, 'SELECT * FROM visits ORDER BY user');
   await until(async () => (await visits()).length === 3);
   expect(await visits()).toEqual([
@@ -164,13 +164,13 @@ test('streams are put together: by UNION ALL, and by a query that adds to one', 
     { name: 'visits', query: both },
   ]);
   for (const [sql, why] of [
-    ['INSERT INTO old SELECT * FROM visits', 'would read what it writes'],
-    ['INSERT INTO visits SELECT user FROM old GROUP BY user', 'those of this query change'],
+    ['INSERT INTO old SELECT * FROM visits', 'would read its own output'],
+    ['INSERT INTO visits SELECT user FROM old GROUP BY user', 'whose rows are updated'],
     ['INSERT INTO visits SELECT page AS p FROM old', 'the stream has no column p'],
     ['INSERT INTO visits WITH (query_id=visits) SELECT * FROM app', 'the stream has no column screen'],
-    ['INSERT INTO visits (page) WITH (query_id=visits) SELECT screen FROM app', 'visits is there already'],
-    ['DROP STREAM old', 'is read by insert_into_visits_1: TERMINATE that first'],
-    ['DROP STREAM visits', 'is written by insert_into_visits_1: TERMINATE that first'],
+    ['INSERT INTO visits (page) WITH (query_id=visits) SELECT screen FROM app', 'visits already exists'],
+    ['DROP STREAM old', 'is read by insert_into_visits_1, which you must TERMINATE'],
+    ['DROP STREAM visits', 'is written by insert_into_visits_1, which you must TERMINATE'],
   ] as const)
     await expect(rowsOf(admin, sql)).rejects.toThrow(why);
 
@@ -222,7 +222,7 @@ test('records are written by registered schemas, which are made of the columns',
   const other = "CREATE OR REPLACE STREAM named WITH (format=schema) AS SELECT id, 'x' AS more FROM orders";
   await expect(rowsOf(admin, other)).rejects.toMatchObject({ errorName: 'INCOMPATIBLE_SCHEMA' });
   const json = 'CREATE STREAM j WITH (format=schema) AS SELECT id, tags::JSON AS tags FROM orders';
-  await expect(rowsOf(admin, json)).rejects.toThrow('tags is JSON, which has no schema');
+  await expect(rowsOf(admin, json)).rejects.toThrow('tags has type JSON');
   await rowsOf(admin, 'DROP STREAM named DELETE TOPIC');
 
   // A schema of others, with their names of fields and types.
@@ -267,8 +267,8 @@ test('a table is kept up to date, also over a restart, until it is dropped', asy
     CREATE TABLE totals WITH (partitions=2) AS SELECT user, count(*) AS n, max(ms) AS most FROM clicks GROUP BY user;`;
   expect(await rowsOf(admin, create, { onMessage: (message) => messages.push(message) })).toEqual([]);
   expect(messages).toEqual([
-    'STREAM clicks is topic clicks',
-    'TABLE totals is made by a query, which writes to topic totals',
+    'created STREAM clicks on topic clicks',
+    'created TABLE totals with a persistent query that writes to topic totals',
   ]);
   const totals = () => rowsOf(admin, 'SELECT user, n, most FROM totals ORDER BY user');
   await until(async () => (await totals()).length === 3);

@@ -60,12 +60,13 @@ function end(tag: string, context: CommandContext): Run {
   const { state } = context;
   context.state = 'I';
   context.closeCursor(undefined);
-  if (state === 'I') return done(tag, 'there is no transaction block');
+  if (state === 'I') return done(tag, 'no transaction is in progress');
   return done(state === 'E' ? 'ROLLBACK' : tag);
 }
 
 function inBlock(context: CommandContext, what: string): void {
-  if (context.state === 'I') throw new PostgresError('25P01', `${what} is for transaction blocks: BEGIN begins one`);
+  if (context.state === 'I')
+    throw new PostgresError('25P01', `${what} requires a transaction block; start one with BEGIN`);
 }
 
 const COMMANDS: readonly (readonly [RegExp, Command])[] = [
@@ -75,7 +76,7 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
       const isAgain = context.state !== 'I';
       if (!isAgain) context.state = 'T';
       const tag = begin === undefined ? 'START TRANSACTION' : 'BEGIN';
-      return isAgain ? done(tag, 'there is a transaction block already') : done(tag);
+      return isAgain ? done(tag, 'a transaction is already in progress') : done(tag);
     },
   ],
   [/^(?:COMMIT|END)(?:\s+(?:WORK|TRANSACTION))?(?:\s+AND\s+NO\s+CHAIN)?$/i, (_, context) => end('COMMIT', context)],
@@ -159,7 +160,7 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
     async ([whole = '', given, query = ''], context) => {
       const name = plainName(given);
       if (context.hasCursor(name)) {
-        throw new PostgresError(SQLSTATE.duplicateCursor, `there is a cursor ${name} already`);
+        throw new PostgresError(SQLSTATE.duplicateCursor, `cursor ${name} already exists`);
       }
       context.declare(name, await context.begin(query, whole.length - query.length));
       return done('DECLARE CURSOR');

@@ -80,7 +80,7 @@ export class Connection {
     } catch (error) {
       const known = toPostgresError(error);
       if (!socket.destroyed) {
-        logger.info('Closed the connection of a PostgreSQL client', { address: peer.address, reason: known.message });
+        logger.info('Closed a PostgreSQL client connection', { address: peer.address, reason: known.message });
       }
       this.end(new PostgresError(known.sqlState, known.message, { ...known.details, isFatal: true }));
     } finally {
@@ -104,7 +104,7 @@ export class Connection {
       }
       if (code === SSL_REQUEST && !isSecure && access.tls !== undefined) {
         // What comes before the handshake could be anyone's.
-        if (this.#inbox.leave() > 0) throw malformed('a client that asks for TLS waits for the answer');
+        if (this.#inbox.leave() > 0) throw malformed('the client sent data before the response to its TLS request');
         socket.write(send.TLS_ACCEPTED);
         secure();
         return undefined;
@@ -114,10 +114,16 @@ export class Connection {
         continue;
       }
       if (code >> 16 !== MAJOR_VERSION) {
-        throw new PostgresError(SQLSTATE.notSupported, `this port speaks version 3 of PostgreSQL's protocol`);
+        throw new PostgresError(
+          SQLSTATE.notSupported,
+          'unsupported protocol version; this listener supports version 3 of the PostgreSQL protocol',
+        );
       }
       if (!isSecure && access.tls !== undefined && access.tls.acceptsPlaintext !== true) {
-        throw new PostgresError(SQLSTATE.invalidAuthorization, 'this port asks for TLS: connect with sslmode=require');
+        throw new PostgresError(
+          SQLSTATE.invalidAuthorization,
+          'this listener requires TLS; connect with sslmode=require',
+        );
       }
       return this.#startUp(fields, code & 0xffff);
     }
@@ -136,7 +142,8 @@ export class Connection {
     const { access, peer, isSecure, timers, clock, key, openSql } = this.parts;
     const [inbox, out] = [this.#inbox, this.#out];
     const user = parameters.get('user') ?? '';
-    if (user === '') throw new PostgresError(SQLSTATE.invalidAuthorization, 'the client has not said who its user is');
+    if (user === '')
+      throw new PostgresError(SQLSTATE.invalidAuthorization, 'the startup message does not contain a user name');
     const settings = new Settings(user);
     for (const [name, value] of [...parameters, ...optionsOf(parameters.get('options') ?? '')]) {
       if (!NOT_SETTINGS.has(name)) settings.set(name, value);

@@ -35,17 +35,17 @@ export function copyOf(text: string): CopyStatement {
   if (table !== null) {
     const [before, name = '', columns, direction = ''] = table;
     if (/^from$/i.test(direction)) {
-      throw refused('COPY FROM is not taken: INSERT writes records', 0, SQLSTATE.notSupported);
+      throw refused('COPY FROM is not supported; use INSERT to write records', 0, SQLSTATE.notSupported);
     }
     const start = `SELECT ${columns?.trim() || '*'} FROM `;
     const format = formatOf(text, before.length);
     return { query: `${start}${name}`, shift: text.indexOf(name) - start.length, format };
   }
   const open = /^COPY\s*\(/i.exec(text)?.[0].length;
-  if (open === undefined) throw refused('COPY has a table, or a SELECT in ( )', 'COPY'.length);
+  if (open === undefined) throw refused('expected a table name or a parenthesized SELECT after COPY', 'COPY'.length);
   const end = closing(text, open);
   const to = /^\)\s*TO\s+/i.exec(text.slice(end))?.[0].length;
-  if (to === undefined) throw refused('TO STDOUT is missing here', Math.min(text.length, end + 1));
+  if (to === undefined) throw refused('expected TO STDOUT', Math.min(text.length, end + 1));
   return { query: text.slice(open, end), shift: open, format: formatOf(text, end + to) };
 }
 
@@ -60,16 +60,16 @@ function closing(text: string, start: number): number {
     if (piece[0] === ')') depth -= 1;
     if (depth === 0) return piece.index;
   }
-  throw refused(') is missing here', text.length);
+  throw refused('expected ")"', text.length);
 }
 
 function formatOf(text: string, at: number): Format {
   const target = TARGET.exec(text.slice(at))?.[0].length;
-  if (target === undefined) throw refused('rows are copied to STDOUT', at, SQLSTATE.notSupported);
+  if (target === undefined) throw refused('COPY supports only STDOUT as its destination', at, SQLSTATE.notSupported);
   const options = optionsIn(text, at + target);
   const isCsv = /^csv$/i.test(options.get('format') ?? 'text');
   if (!isCsv && !/^text$/i.test(options.get('format') ?? 'text')) {
-    throw refused('the formats are text and csv', at, SQLSTATE.notSupported);
+    throw refused('the COPY format must be text or csv', at, SQLSTATE.notSupported);
   }
   const format: Format = {
     isCsv,
@@ -79,7 +79,11 @@ function formatOf(text: string, at: number): Format {
     quote: options.get('quote') ?? '"',
   };
   if ([format.delimiter, format.quote].some((one) => one.length !== 1 || /[\r\n\\]/.test(one))) {
-    throw refused('a delimiter and a quote have one character', at, SQLSTATE.invalidParameter);
+    throw refused(
+      'the COPY delimiter and quote must each be one character, other than a newline or backslash',
+      at,
+      SQLSTATE.invalidParameter,
+    );
   }
   return format;
 }
@@ -94,7 +98,7 @@ function optionsIn(text: string, start: number): ReadonlyMap<string, string> {
     pattern.lastIndex = at;
     const [, word, second, third] = pattern.exec(text.slice(0, end)) ?? [];
     const [name, value] = isNew ? [word, second ?? 'true'] : [word ?? second, third ?? 'true'];
-    if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw refused('COPY has no such option', at);
+    if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw refused('unknown COPY option', at);
     if (/^(csv|binary)$/i.test(name)) found.set('format', name);
     else found.set(name.toLowerCase(), plain(value));
   }

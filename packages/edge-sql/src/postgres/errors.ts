@@ -91,7 +91,7 @@ export function toPostgresError(error: unknown, text = ''): PostgresError {
   if (error instanceof PostgresError) return error;
   // Operators that follow each other are computed inside of each other.
   if (error instanceof RangeError && error.message.includes('call stack')) {
-    return new PostgresError(SQLSTATE.tooDeep, 'too many operators are inside of each other');
+    return new PostgresError(SQLSTATE.tooDeep, 'the expression is nested too deeply');
   }
   const known: BarnabasError = toBarnabasError(error);
   const { line, column, missing } = known.facts ?? {};

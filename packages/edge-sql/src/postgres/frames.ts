@@ -38,8 +38,8 @@ export class Frames {
     if (this.#size < headerBytes) return undefined;
     const header = this.#whole(headerBytes);
     const length = header.readInt32BE(typeBytes);
-    if (length < LENGTH_BYTES) throw malformed(`a message cannot have ${length} bytes`);
-    if (length > maxBytes) throw malformed(`a message of ${length} bytes: at most ${maxBytes} are taken`);
+    if (length < LENGTH_BYTES) throw malformed(`invalid message length ${length}`);
+    if (length > maxBytes) throw malformed(`a message of ${length} bytes exceeds the limit of ${maxBytes} bytes`);
     const end = typeBytes + length;
     if (this.#size < end) return undefined;
     const whole = this.#whole(end);
@@ -87,7 +87,7 @@ export class Fields {
   /** Up to a zero byte. */
   text(): string {
     const end = this.body.indexOf(0, this.#at);
-    if (end === -1) throw malformed('a text has no end');
+    if (end === -1) throw malformed('a string in the message is not terminated');
     const text = this.body.toString('utf8', this.#at, end);
     this.#at = end + 1;
     return text;
@@ -104,18 +104,18 @@ export class Fields {
   }
 
   end(): void {
-    if (!this.isAtEnd) throw malformed('a message is longer than its fields');
+    if (!this.isAtEnd) throw malformed('the message has extra bytes after its last field');
   }
 
   list<T>(count: number, read: () => T): T[] {
     // Each item has a byte at least: a false count ends before it takes memory.
-    if (count > this.body.length - this.#at) throw malformed(`a message is too short for ${count} items`);
+    if (count > this.body.length - this.#at) throw malformed(`the message is too short for ${count} items`);
     return Array.from({ length: count }, read);
   }
 
   #take(length: number): Buffer {
     const end = this.#at + length;
-    if (length < 0 || end > this.body.length) throw malformed('a message is shorter than its fields');
+    if (length < 0 || end > this.body.length) throw malformed('the message ends in the middle of a field');
     const taken = this.body.subarray(this.#at, end);
     this.#at = end;
     return taken;

@@ -48,7 +48,7 @@ export async function login(user: string, parts: LoginParts): Promise<LoggedIn> 
   if (scram === undefined && plain === undefined) {
     const isForTls = access.mechanisms.some(({ name }) => name === 'PLAIN');
     const why = isForTls
-      ? 'passwords are taken over TLS alone: connect with sslmode=require'
+      ? 'password authentication requires TLS; connect with sslmode=require'
       : toBarnabasError(refusal).message;
     throw new PostgresError(SQLSTATE.invalidAuthorization, why, { isFatal: true });
   }
@@ -63,7 +63,7 @@ export async function login(user: string, parts: LoginParts): Promise<LoggedIn> 
     await new Promise<void>((resolve) => void timers.after(REFUSAL_DELAY_MS, resolve));
     const { errorName, message } = toBarnabasError(error);
     const isWrong = errorName === 'SASL_AUTHENTICATION_FAILED';
-    const text = isWrong ? `the login of user ${JSON.stringify(user)} has failed` : message;
+    const text = isWrong ? `authentication failed for user ${JSON.stringify(user)}` : message;
     throw new PostgresError(isWrong ? SQLSTATE.invalidPassword : SQLSTATE.cannotConnect, text, { isFatal: true });
   }
 }
@@ -78,7 +78,7 @@ async function proveByScram(exchange: SaslExchange, parts: LoginParts): Promise<
   const { out } = parts;
   out.write(askForSasl([MECHANISM]));
   const first = await answerOf(parts);
-  if (first.text() !== MECHANISM) throw malformed(`the login is by ${MECHANISM}`);
+  if (first.text() !== MECHANISM) throw malformed(`the SASL mechanism must be ${MECHANISM}`);
   const begun = await exchange.answer(first.value() ?? Buffer.alloc(0));
   out.write(saslContinue(begun.message));
   const { message, identity } = await exchange.answer((await answerOf(parts)).rest());
@@ -89,7 +89,7 @@ async function proveByScram(exchange: SaslExchange, parts: LoginParts): Promise<
 async function answerOf({ inbox }: LoginParts): Promise<Fields> {
   const message = await inbox.next(false, MAX_MESSAGE_BYTES);
   if (message === undefined)
-    throw new PostgresError(SQLSTATE.connectionFailure, 'the client has left', { isFatal: true });
-  if (message.type !== 'p') throw malformed('a login is not over: its answer is missing');
+    throw new PostgresError(SQLSTATE.connectionFailure, 'the client disconnected', { isFatal: true });
+  if (message.type !== 'p') throw malformed('expected an authentication response');
   return new Fields(message.body);
 }

@@ -85,7 +85,10 @@ export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null
   if (element !== undefined) return arrayParameter(element.oid, isBinary, bytes, number);
   const known = TYPES.get(oid);
   if (known === undefined) {
-    throw new PostgresError(SQLSTATE.notSupported, `$${number} has the type ${oid}, which is not taken: send a text`);
+    throw new PostgresError(
+      SQLSTATE.notSupported,
+      `parameter $${number} has the unsupported type OID ${oid}; send it as text`,
+    );
   }
   const type = { kind: known.type } as SqlType;
   if (bytes === null) return { type, value: null };
@@ -95,7 +98,7 @@ export function parameterOf(oid: number, isBinary: boolean, bytes: Buffer | null
   const why = isBinary ? `${bytes.length} bytes` : JSON.stringify(utf8(bytes).slice(0, 100));
   throw new PostgresError(
     isBinary ? SQLSTATE.invalidBinary : SQLSTATE.invalidText,
-    `$${number} is no ${known.type}: ${why}`,
+    `parameter $${number} is not a valid ${known.type}: ${why}`,
   );
 }
 
@@ -106,14 +109,18 @@ function arrayParameter(oid: number, isBinary: boolean, bytes: Buffer | null, nu
   if (isBinary) {
     const fields = new Fields(bytes);
     const [dimensions] = [fields.int32(), fields.int32(), fields.int32()];
-    if (dimensions > 1) throw new PostgresError(SQLSTATE.notSupported, `$${number} has more than one dimension`);
+    if (dimensions > 1)
+      throw new PostgresError(
+        SQLSTATE.notSupported,
+        `parameter $${number} is a multidimensional array, which is not supported`,
+      );
     const count = dimensions === 0 ? 0 : fields.int32();
     if (dimensions === 1) fields.int32();
     const items = fields.list(count, () => parameterOf(oid, true, fields.value(), number).value);
     return { type, value: items };
   }
   const items = arrayItems(utf8(bytes));
-  if (items === undefined) throw new PostgresError(SQLSTATE.invalidText, `$${number} is no array`);
+  if (items === undefined) throw new PostgresError(SQLSTATE.invalidText, `parameter $${number} is not a valid array`);
   const read = (item: string | null): unknown =>
     parameterOf(oid, false, item === null ? null : Buffer.from(item), number).value;
   return { type, value: items.map(read) };

@@ -252,7 +252,7 @@ test('a connection ends with the login that it was opened by', async () => {
   const third = await logIn();
   isValid = false;
   time.advance(5_000);
-  expect(errorOf(await third.until('never')).M).toContain('has ended');
+  expect(errorOf(await third.until('never')).M).toContain('no longer valid');
   strict.close();
 });
 

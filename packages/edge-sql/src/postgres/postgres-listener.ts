@@ -55,17 +55,21 @@ export class PostgresListener {
   async start(): Promise<number> {
     const { access, listener, environment } = this.options;
     if (access.isOpen && !isLoopback(listener.host)) {
-      environment.logger.warn('Everyone who reaches postgres.listener may do everything', {
-        action: 'let it ask for logins, as SASL_SSL://host:port does, or keep the port within a network that you trust',
-        listener: formatAddress(listener),
-      });
+      environment.logger.warn(
+        'postgres.listener does not require authentication: anyone who can reach it has full access',
+        {
+          action:
+            'Require authentication, for example with SASL_SSL://host:port, or restrict the port to a trusted network',
+          listener: formatAddress(listener),
+        },
+      );
     }
     return this.#server.listen(listener.host, listener.port);
   }
 
   close(): void {
     this.#review?.cancel();
-    const why = new PostgresError(SQLSTATE.shutdown, 'the gateway is stopping', { isFatal: true });
+    const why = new PostgresError(SQLSTATE.shutdown, 'the gateway is shutting down', { isFatal: true });
     for (const { connection } of this.#served.values()) connection.end(why);
     this.#server.close();
   }
@@ -110,7 +114,9 @@ export class PostgresListener {
         const isOver = identity !== undefined && maxReauthMs > 0 && clock.monotonic() - since > maxReauthMs;
         if (identity?.isValid() !== false && !isOver) continue;
         connection.end(
-          new PostgresError(SQLSTATE.invalidAuthorization, 'the login of this connection has ended', { isFatal: true }),
+          new PostgresError(SQLSTATE.invalidAuthorization, 'the credentials of this connection are no longer valid', {
+            isFatal: true,
+          }),
         );
       }
       if (this.#served.size > 0) this.#watch();

@@ -95,7 +95,7 @@ export async function runByEngine(
   if (hasRows(text)) {
     const first = await answers.next();
     if (first.done === true || first.value.kind !== 'columns') {
-      throw new PostgresError(SQLSTATE.fault, 'the statement has no columns');
+      throw new PostgresError(SQLSTATE.fault, 'the statement returned no columns');
     }
     if (signal.aborted) {
       close();

@@ -119,7 +119,7 @@ export class Session {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.cancel(new PostgresError(SQLSTATE.connectionFailure, 'the client has left', { isFatal: true }));
+    this.cancel(new PostgresError(SQLSTATE.connectionFailure, 'the client disconnected', { isFatal: true }));
     this.#closePortal(undefined);
     await (await this.#sql?.catch(() => undefined))?.close();
   }
@@ -141,7 +141,7 @@ export class Session {
       return;
     }
     const step = this.#steps[type];
-    if (step === undefined) throw malformed(`there is no message ${JSON.stringify(type)}`);
+    if (step === undefined) throw malformed(`unknown message type ${JSON.stringify(type)}`);
     let place: Prepared | undefined;
     try {
       await step(new Fields(body), (prepared) => (place = prepared));
@@ -166,7 +166,10 @@ export class Session {
     },
     H: () => this.parts.out.flush(),
     F: () => {
-      throw new PostgresError(SQLSTATE.notSupported, 'functions are called in statements');
+      throw new PostgresError(
+        SQLSTATE.notSupported,
+        'the function call message is not supported; call the function in a statement',
+      );
     },
     // What comes behind a COPY that was refused.
     d: () => undefined,
@@ -209,18 +212,18 @@ export class Session {
     fields.end();
     if (name === '') this.#deallocate('', true);
     else if (this.#prepared.has(name)) {
-      throw new PostgresError(SQLSTATE.duplicateStatement, `there is a prepared statement ${name} already`);
+      throw new PostgresError(SQLSTATE.duplicateStatement, `prepared statement ${name} already exists`);
     }
     const statements = statementsIn(query);
     const prepared: Prepared = { statement: statements[0], query, oids };
     about(prepared);
     if (statements.length > 1) {
-      throw new PostgresError(SQLSTATE.syntax, 'a prepared statement is one statement');
+      throw new PostgresError(SQLSTATE.syntax, 'a prepared statement cannot contain multiple statements');
     }
     if (this.#preparedBytes + query.length > MAX_PREPARED_BYTES) {
       throw new PostgresError(
         SQLSTATE.limitExceeded,
-        'the prepared statements of this connection are too long: close some',
+        'the prepared statements of this connection exceed the total size limit; close some of them',
       );
     }
     this.#preparedBytes += query.length;
@@ -234,7 +237,8 @@ export class Session {
     const values = fields.list(fields.uint16(), () => fields.value());
     const resultFormats = fields.list(fields.uint16(), () => fields.uint16());
     fields.end();
-    if ([...formats, ...resultFormats].some((one) => one > 1)) throw malformed('a format is 0 or 1');
+    if ([...formats, ...resultFormats].some((one) => one > 1))
+      throw malformed('a format code must be 0 (text) or 1 (binary)');
     const prepared = this.#preparedAs(statementName);
     about(prepared);
     const isBinary = (at: number): boolean => (formats.length === 1 ? formats[0] : formats[at]) === 1;
@@ -296,15 +300,19 @@ export class Session {
 
   async #begin(text: string, parameters: readonly ParameterValue[], signal: AbortSignal): Promise<Run> {
     if (this.state === 'E' && !endsBlock(text)) {
-      throw new PostgresError(SQLSTATE.failedTransaction, 'the transaction block has failed: ROLLBACK ends it');
+      throw new PostgresError(SQLSTATE.failedTransaction, 'the current transaction has failed; end it with ROLLBACK');
     }
     const command = commandOf(text);
     this.#given = parameters;
     if (command !== undefined) return command(this.#context);
     if (this.state !== 'I' && !hasRows(text)) {
-      throw new PostgresError(SQLSTATE.inTransaction, 'this cannot run in a transaction block, as it is done at once', {
-        hint: 'Turn autocommit on in the client.',
-      });
+      throw new PostgresError(
+        SQLSTATE.inTransaction,
+        'this statement cannot run in a transaction block, because it takes effect immediately',
+        {
+          hint: 'Enable autocommit in the client.',
+        },
+      );
     }
     const constant = this.#constant(text, parameters);
     if (constant !== undefined) return runConstant(constant);
@@ -363,12 +371,13 @@ export class Session {
 
   /** What `work` waits for ends when it is cancelled, and when it takes longer than statement_timeout says. */
   async #whileRunning<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    if (this.#isClosed) throw new PostgresError(SQLSTATE.connectionFailure, 'the client has left', { isFatal: true });
+    if (this.#isClosed)
+      throw new PostgresError(SQLSTATE.connectionFailure, 'the client disconnected', { isFatal: true });
     const controller = new AbortController();
     this.#running = controller;
     const { settings, timers } = this.parts;
     const { statementTimeoutMs: ms } = settings;
-    const late = new PostgresError(SQLSTATE.canceled, `the statement took longer than statement_timeout (${ms} ms)`);
+    const late = new PostgresError(SQLSTATE.canceled, `the statement exceeded statement_timeout (${ms} ms)`);
     const timer = ms === 0 ? undefined : timers.after(ms, () => this.cancel(late));
     try {
       return await work(controller.signal);
@@ -382,13 +391,13 @@ export class Session {
   #preparedAs(name: string): Prepared {
     const found = this.#prepared.get(name);
     if (found !== undefined) return found;
-    throw new PostgresError(SQLSTATE.noStatement, `there is no prepared statement ${JSON.stringify(name)}`);
+    throw new PostgresError(SQLSTATE.noStatement, `prepared statement ${JSON.stringify(name)} does not exist`);
   }
 
   #portal(name: string): Portal {
     const found = this.#portals.get(name);
     if (found !== undefined) return found;
-    throw new PostgresError(SQLSTATE.noCursor, `there is no cursor or portal ${JSON.stringify(name)}`);
+    throw new PostgresError(SQLSTATE.noCursor, `cursor or portal ${JSON.stringify(name)} does not exist`);
   }
 
   /** The types of its parameters and columns, which are found out once. */
@@ -436,7 +445,7 @@ export class Session {
 
   /** A query inside of a statement, behind `shift` characters. */
   async #beginInside(query: string, shift: number): Promise<Run> {
-    if (!hasRows(query)) throw new PostgresError(SQLSTATE.syntax, 'a SELECT is missing here', { at: shift });
+    if (!hasRows(query)) throw new PostgresError(SQLSTATE.syntax, 'expected a SELECT', { at: shift });
     try {
       return await this.#begin(query, this.#given, (this.#running ?? new AbortController()).signal);
     } catch (error) {

@@ -121,10 +121,10 @@ export class Settings {
       return undefined;
     }
     if (before === undefined && this.#values.size >= MAX_SETTINGS) {
-      throw new PostgresError(SQLSTATE.limitExceeded, `a connection has ${MAX_SETTINGS} settings at most`);
+      throw new PostgresError(SQLSTATE.limitExceeded, `a connection can have at most ${MAX_SETTINGS} settings`);
     }
     if (TAKEN[name]?.test(next) === false) {
-      throw new PostgresError(SQLSTATE.invalidParameter, `${name} cannot be ${JSON.stringify(next)} here`);
+      throw new PostgresError(SQLSTATE.invalidParameter, `value ${JSON.stringify(next)} is not supported for ${name}`);
     }
     // Times are told in UTC, with their offset.
     if (name === 'TimeZone') return undefined;
@@ -142,4 +142,4 @@ export class Settings {
 const nameOf = (name: string): string => NAMES.get(name.toLowerCase()) ?? name.toLowerCase();
 
 const unknown = (name: string): PostgresError =>
-  new PostgresError(SQLSTATE.noSetting, `there is no setting ${name}: SHOW ALL lists them`);
+  new PostgresError(SQLSTATE.noSetting, `unknown setting ${name}; use SHOW ALL to list the settings`);

@@ -56,7 +56,7 @@ function define(
   binary: (value: unknown) => Buffer = utf8(text),
 ): PostgresType {
   const numbers = SCALAR_TYPES.find((one) => one.name === name);
-  if (numbers === undefined) throw new Error(`there is no type ${name}`);
+  if (numbers === undefined) throw new Error(`Unknown type ${name}`);
   return { ...numbers, text, binary };
 }
 

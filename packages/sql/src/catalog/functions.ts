@@ -170,7 +170,7 @@ export function toNumber(of: Compiled, to: SqlType, at: number, connection: Conn
     const oid = connection?.catalog.oidOf(wanted);
     // The catalog's own tables have no numbers here, and nothing is filed under one.
     if (oid === undefined && /^"?pg_/.test(wanted.replace(/^pg_catalog\./, ''))) return 0;
-    if (oid === undefined) throw new SqlError(`there is no table ${wanted}`, at, 'relation');
+    if (oid === undefined) throw new SqlError(`table ${wanted} does not exist`, at, 'relation');
     return oid;
   };
   return strict([of], to, ([value]) => numberOf(value));

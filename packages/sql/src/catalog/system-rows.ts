@@ -33,6 +33,6 @@ export function systemRows(
       false,
     );
   }
-  if (!isPlace(place)) throw new SqlError(`there is no table ${place}`, at, 'relation');
+  if (!isPlace(place)) throw new SqlError(`table ${place} does not exist`, at, 'relation');
   return new StoredRows([], [], true);
 }

@@ -47,7 +47,7 @@ export function constantQuery(
       naming: 'catalog',
       connection: { ...info, catalog, nowMs },
       records: () => {
-        throw new Error('it reads no topic');
+        throw new Error('a constant query must not read a topic');
       },
     });
     return { columns: query.columns, rows: () => told(query, text) };

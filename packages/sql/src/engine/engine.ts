@@ -112,11 +112,14 @@ export class SqlEngine {
 
   async *execute(text: string, caller: Caller, options: ExecuteOptions): AsyncGenerator<Answer, void> {
     if (text.length > MAX_TEXT)
-      throw new BarnabasError('INVALID_REQUEST', `the text has more than ${MAX_TEXT} characters`);
+      throw new BarnabasError('INVALID_REQUEST', `The SQL text exceeds the limit of ${MAX_TEXT} characters`);
     try {
       const statements = parseStatements(text, options.parameters, this.#parts.nowMs());
       if (statements.length === 0)
-        throw new BarnabasError('INVALID_REQUEST', 'there is no statement: SHOW STREAMS is one');
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'The SQL text contains no statement. Send a statement such as SHOW STREAMS.',
+        );
       for (const one of statements) yield* this.#run(one, caller, options);
     } catch (error) {
       throw toCallerError(error, text);
@@ -299,17 +302,17 @@ export class SqlEngine {
       );
       const relation = found?.relation ?? (await catalogOf(statement, definitions, caller, schemas))(statement.name);
       if (relation === undefined)
-        throw new BarnabasError('INVALID_REQUEST', `there is no stream, table or topic ${statement.name}`);
+        throw new BarnabasError('INVALID_REQUEST', `Stream, table or topic ${statement.name} does not exist`);
       yield* tableOf(
         ['column', 'type', 'key'],
         relation.columns.map(({ name, type, isKey }) => [name, typeText(type), isKey ? 'key' : '']),
       );
       yield message(
         found === undefined
-          ? `the topic ${relation.topic}, as its newest records are: CREATE STREAM keeps that`
+          ? `the columns are inferred from the latest records of topic ${relation.topic}; use CREATE STREAM to save this definition`
           : showsSources(found, definitions)
             ? found.statement
-            : 'a query makes it of what you may not see',
+            : 'the definition is hidden because its query reads sources that you are not authorized to see',
       );
       return;
     }

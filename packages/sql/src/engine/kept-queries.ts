@@ -23,7 +23,7 @@ const WINDOWS_KEPT_MS = 7 * 86_400_000;
 /** A stream or table that a query makes, from now on until it is dropped. */
 export async function queried(statement: Of<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, as: select, at } = statement;
-  if (select === undefined) throw new SqlError('AS is missing', at);
+  if (select === undefined) throw new SqlError('expected AS', at);
   const given = new WithProperties(properties);
   const planned = checked(select, parts);
   const topic = given.text('topic') ?? name;
@@ -66,10 +66,9 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
 /** Finds what is wrong with a query before it is kept, also with the rights of its maker. */
 function checked(query: Query, parts: StatementParts): Planned {
   const [first] = query.orderBy;
-  if (first !== undefined)
-    throw new SqlError('a query that goes on has no end to be sorted: leave out ORDER BY', first.by.at);
+  if (first !== undefined) throw new SqlError('ORDER BY is not supported in streaming queries', first.by.at);
   if (query.limit !== undefined || query.offset > 0)
-    throw new SqlError('a query that goes on has no LIMIT and no OFFSET', query.at);
+    throw new SqlError('LIMIT and OFFSET are not supported in persistent queries', query.at);
   const catalog = (one: string): Relation | undefined => find(parts, one)?.relation;
   const planned = plan(query, { builder: new StreamsBuilder(), catalog, schemas: parts.schemas, isKept: true });
   for (const { topic } of planned.sources) parts.caller.require('READ', topic);
@@ -94,7 +93,8 @@ async function mustNotReadItself(
     }
     return { records: [], answer: topics };
   });
-  if (read.has(topic)) throw new SqlError(`the query reads what topic ${topic} has, and would read what it writes`, at);
+  if (read.has(topic))
+    throw new SqlError(`the query cannot write to topic ${topic}, because it would read its own output`, at);
 }
 
 /** A query that adds to a stream, from now on until TERMINATE. */
@@ -104,7 +104,10 @@ export async function insertSelect(statement: Of<'insert-select'>, parts: Statem
   const target = find(parts, into)?.relation;
   if (target === undefined) throw missing(into, at);
   if (target.kind === 'TABLE')
-    throw new SqlError('INSERT … SELECT adds to streams: CREATE TABLE … AS SELECT keeps a table', at);
+    throw new SqlError(
+      'INSERT … SELECT can write only to a stream; use CREATE TABLE … AS SELECT to maintain a table',
+      at,
+    );
   const given = new WithProperties(properties, 'insert');
   const planned = checked(select, parts);
   caller.require('WRITE', target.topic);
@@ -123,12 +126,12 @@ export async function insertSelect(statement: Of<'insert-select'>, parts: Statem
     mustBeUnchanged([into, ...query.reads], parts, state);
     const free = wanted ?? freeName(`insert_into_${keyOf(into)}`, state);
     if (state.named(free) !== undefined)
-      throw new SqlError(`${free} is there already: query_id gives the query a name of its own`, at);
+      throw new SqlError(`${free} already exists; set query_id to give the query another name`, at);
     const relation = { ...target, name: free, schemaVersion };
     const definition = { relation, into: keyOf(into), statement: parts.text, principal: caller.principal, query };
     return { records: [recordOf(definition)], answer: free };
   });
-  return `query ${name} adds to ${target.name}, until TERMINATE ${name}`;
+  return `started query ${name}, which inserts into ${target.name}; stop it with TERMINATE ${name}`;
 }
 
 function freeName(beginning: string, state: Definitions): string {
@@ -162,8 +165,8 @@ async function sinkTopic(
 
 const findQuery = ({ definitions }: StatementParts, name: string, at: number): Definition => {
   const known = definitions.find(({ relation }) => keyOf(relation.name) === keyOf(name));
-  if (known === undefined) throw new SqlError(`there is no query ${name}: SHOW QUERIES lists them`, at);
-  if (known.query === undefined) throw new SqlError(`${name} is not made by a query`, at);
+  if (known === undefined) throw new SqlError(`query ${name} does not exist; use SHOW QUERIES to list the queries`, at);
+  if (known.query === undefined) throw new SqlError(`${name} has no persistent query`, at);
   return known;
 };
 
@@ -180,7 +183,7 @@ export async function setPaused(
     const changed = { ...now, query: { ...now.query, isPaused } };
     return { records: now.query.isPaused === isPaused ? [] : [recordOf(changed)], answer: undefined };
   });
-  return `the query of ${known.relation.name} ${isPaused ? 'is paused, and keeps its place' : 'goes on'}`;
+  return `the query of ${known.relation.name} ${isPaused ? 'is paused and will resume from its current position' : 'has resumed'}`;
 }
 
 /** Ends a query. The stream or table that it has made stays as it is. */
@@ -194,6 +197,6 @@ export async function terminate({ name, at }: Of<'terminate'>, parts: StatementP
     const left = { ...now, query: undefined, statement: statementOf(now.relation) };
     return { records: [recordOf(left)], answer: undefined };
   });
-  if (into !== undefined) return `query ${relation.name} is over`;
-  return `the query of ${relation.name} is over; its ${relation.kind} stays, and changes no more`;
+  if (into !== undefined) return `terminated query ${relation.name}`;
+  return `terminated the query of ${relation.name}; the ${relation.kind} remains but is no longer updated`;
 }

@@ -3,17 +3,17 @@ import { SqlError } from '../errors.js';
 import type { Properties } from '../language/ast.js';
 
 const NAMES: Readonly<Record<string, string>> = {
-  topic: 'the topic; its name is that of the stream or table',
+  topic: 'the topic; defaults to the name of the stream or table',
   format: 'json, text or schema',
   key_format: 'text, json or kafka',
-  timestamp: 'the column that has the time of each record',
-  partitions: 'how many partitions the topic gets, if it is made',
-  replicas: 'how many replicas it gets',
-  from: 'earliest or latest: where a query begins',
+  timestamp: 'the column that holds the timestamp of each record',
+  partitions: 'the partition count, if the topic is created',
+  replicas: 'the replication factor, if the topic is created',
+  from: 'where the query starts: earliest or latest',
 };
 const OF_INSERT: Readonly<Record<string, string>> = {
-  query_id: 'the name of the query, for PAUSE and TERMINATE',
-  from: 'earliest or latest: where it begins',
+  query_id: 'the query name for PAUSE and TERMINATE',
+  from: 'where the query starts: earliest or latest',
 };
 /** As ksqlDB calls them. */
 const ALIASES: Readonly<Record<string, string>> = { kafka_topic: 'topic', value_format: 'format' };
@@ -27,7 +27,7 @@ export class WithProperties {
       const known = ALIASES[name] ?? name;
       if (!Object.hasOwn(names, known)) {
         const list = Object.entries(names).map(([one, text]) => `${one} (${text})`);
-        throw new SqlError(`${name} is not known here: there are ${list.join(', ')}`, given.at);
+        throw new SqlError(`unknown property ${name}; the valid properties are ${list.join(', ')}`, given.at);
       }
       this.#given.set(known, given);
     }
@@ -45,7 +45,11 @@ export class WithProperties {
     const given = this.#given.get(name);
     if (given === undefined) return undefined;
     const found = values.find((value) => value === given.value.toLowerCase());
-    if (found === undefined) throw new SqlError(`${name} is ${values.join(', ')}, not ${given.value}`, given.at);
+    if (found === undefined)
+      throw new SqlError(
+        `invalid value ${given.value} for ${name}; the valid values are ${values.join(', ')}`,
+        given.at,
+      );
     return found;
   }
 
@@ -53,7 +57,7 @@ export class WithProperties {
     const given = this.#given.get(name);
     if (given === undefined) return undefined;
     const value = Number(given.value);
-    if (!Number.isSafeInteger(value) || value < 1) throw new SqlError(`${name} is a whole number above 0`, given.at);
+    if (!Number.isSafeInteger(value) || value < 1) throw new SqlError(`${name} must be a positive integer`, given.at);
     return value;
   }
 }

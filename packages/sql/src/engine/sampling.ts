@@ -54,7 +54,7 @@ export async function sampleColumns(
   if (values.length === 0) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `topic ${topic} has no records from which columns could be learned: name them, as in (id VARCHAR KEY, total DOUBLE)`,
+      `Cannot infer columns: topic ${topic} has no usable records. List the columns, as in (id VARCHAR KEY, total DOUBLE).`,
     );
   }
   const found = await columnsOf(values, schemas);
@@ -62,7 +62,7 @@ export async function sampleColumns(
   if (keys < records && wantsKey) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `a table keeps the newest record of each key, and topic ${topic} has records without one, or with one that is no text: make a STREAM`,
+      `A table holds the latest record for each key, but topic ${topic} has records whose key is missing or is not text. Create a STREAM instead.`,
     );
   }
   if (keys < records) return found;

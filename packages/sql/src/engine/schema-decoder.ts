@@ -18,9 +18,10 @@ export function schemaDecoder(client: BarnabasClient): SchemaDecoder {
     },
     decode(bytes, options) {
       const id = headerOf(bytes)?.id;
-      if (id === undefined) throw new Error('the record does not begin with the id of a registered schema');
+      if (id === undefined) throw new Error('the record does not start with the ID of a registered schema');
       const reader = known.get(id);
-      if (reader === undefined || reader instanceof Error) throw reader ?? new Error(`schema ${id} is not there yet`);
+      if (reader === undefined || reader instanceof Error)
+        throw reader ?? new Error(`schema ${id} has not been loaded yet`);
       return reader.decode(bytes, options);
     },
   };

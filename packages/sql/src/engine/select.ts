@@ -45,7 +45,10 @@ export async function* runSelect(select: Query, parts: RunParts): AsyncGenerator
     yield { kind: 'columns', columns: query.planned.columns };
     yield* changes(query, select, parts);
     const { skipped, firstFailure = '' } = query;
-    if (skipped > 0) yield message(`${skipped} records could not be read and are left out: ${firstFailure}`);
+    if (skipped > 0)
+      yield message(
+        `skipped ${skipped} ${skipped === 1 ? 'record' : 'records'} that could not be read: ${firstFailure}`,
+      );
   } finally {
     query.close();
   }
@@ -54,7 +57,7 @@ export async function* runSelect(select: Query, parts: RunParts): AsyncGenerator
 async function* changes(query: MemoryQuery, select: Query, parts: RunParts): AsyncGenerator<Answer, void> {
   const [first] = select.orderBy;
   if (first !== undefined)
-    throw new SqlError('changes come in their own order: leave out ORDER BY or EMIT CHANGES', first.by.at);
+    throw new SqlError('ORDER BY is not supported in streaming queries; remove ORDER BY or EMIT CHANGES', first.by.at);
   const { planned } = query;
   const reading = { log: parts.caller.log, signal: parts.caller.signal };
   let left = select.limit ?? Number.POSITIVE_INFINITY;

@@ -23,7 +23,7 @@ export interface StatementParts {
 export type Of<K extends Statement['kind']> = Extract<Statement, { kind: K }>;
 
 export const missing = (name: string, at: number): SqlError =>
-  new SqlError(`there is no stream or table ${name}: SHOW STREAMS and SHOW TABLES list them`, at, 'relation');
+  new SqlError(`stream or table ${name} does not exist; use SHOW STREAMS and SHOW TABLES to list them`, at, 'relation');
 
 /** A stream or a table. */
 export const find = (parts: Pick<StatementParts, 'definitions'>, name: string): Definition | undefined =>
@@ -39,16 +39,16 @@ export function mustBeUnused(parts: StatementParts, state: Definitions, name: st
   const user = state.all.find(({ query, into }) => query?.reads.includes(keyOf(name)) === true || into === keyOf(name));
   if (user === undefined) return;
   const isShown = parts.definitions.some(({ relation }) => keyOf(relation.name) === keyOf(user.relation.name));
-  const shown = isShown ? user.relation.name : 'a query of another';
+  const shown = isShown ? user.relation.name : 'a query that you are not authorized to see';
   const [does, end] = [user.into === keyOf(name) ? 'written' : 'read', user.into === undefined ? 'drop' : 'TERMINATE'];
-  throw new BarnabasError('INVALID_REQUEST', `${name} is ${does} by ${shown}: ${end} that first`);
+  throw new BarnabasError('INVALID_REQUEST', `${name} is ${does} by ${shown}, which you must ${end} first`);
 }
 
 /** What a statement was checked with must be what it will mean. */
 export function mustBeUnchanged(names: readonly string[], parts: StatementParts, state: Definitions): void {
   for (const name of names) {
     if (state.relation(name)?.topic === find(parts, name)?.relation.topic) continue;
-    throw new BarnabasError('INVALID_REQUEST', `${name} has just been changed: try again`);
+    throw new BarnabasError('INVALID_REQUEST', `${name} was modified concurrently. Retry the statement.`);
   }
 }
 

@@ -20,9 +20,12 @@ import { encoderOf, versionFor } from './value-schemas.js';
 export async function create(statement: Of<'create'>, parts: StatementParts): Promise<string> {
   const { name, of, as: select, replaces, ifNotExists } = statement;
   const known = find(parts, name);
-  if (known !== undefined && ifNotExists) return `${known.relation.kind} ${known.relation.name} is there already`;
+  if (known !== undefined && ifNotExists) return `${known.relation.kind} ${known.relation.name} already exists`;
   const taken = (): BarnabasError =>
-    new BarnabasError('INVALID_REQUEST', `${name} is there already: CREATE OR REPLACE changes it, DROP removes it`);
+    new BarnabasError(
+      'INVALID_REQUEST',
+      `${name} already exists. Use CREATE OR REPLACE to change it or DROP to remove it.`,
+    );
   const mustBeFree = (state: Definitions): void => {
     const before = state.named(name);
     if (before === undefined) return;
@@ -41,8 +44,8 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
     return { records: [recordOf(definition)], answer: undefined };
   });
   const { topic } = definition.relation;
-  if (definition.query === undefined) return `${of} ${name} is topic ${topic}`;
-  return `${of} ${name} is made by a query, which writes to topic ${topic}`;
+  if (definition.query === undefined) return `created ${of} ${name} on topic ${topic}`;
+  return `created ${of} ${name} with a persistent query that writes to topic ${topic}`;
 }
 
 /** A stream or table of a topic that others write. */
@@ -78,7 +81,7 @@ function timestampOf(columns: readonly RelationColumn[], given: WithProperties):
   const column = columns.find((one) => one.name.toLowerCase() === name.toLowerCase());
   if (column?.type.kind === 'TIMESTAMP') return column.name;
   throw new SqlError(
-    `timestamp is a column of type TIMESTAMP, and ${name} is ${column?.type.kind ?? 'no column'}`,
+    `the timestamp property must name a column of type TIMESTAMP, but ${name} is ${column?.type.kind ?? 'not a column'}`,
     given.at('timestamp'),
   );
 }
@@ -86,15 +89,15 @@ function timestampOf(columns: readonly RelationColumn[], given: WithProperties):
 function checkColumns({ kind, columns, valueFormat }: Relation, at: number): void {
   const names = columns.map((column) => column.name.toLowerCase());
   const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw new SqlError(`two columns are called ${twice}`, at);
+  if (twice !== undefined) throw new SqlError(`column ${twice} is specified more than once`, at);
   if (kind === 'TABLE' && !columns.some(({ isKey }) => isKey)) {
-    throw new SqlError('a table keeps the newest record of each key: one column is PRIMARY KEY', at);
+    throw new SqlError('a table holds the latest record for each key, so it requires a PRIMARY KEY column', at);
   }
   if (
     valueFormat === 'text' &&
     columns.filter(({ isKey, type }) => !isKey && type.kind === VARCHAR.kind).length !== 1
   ) {
-    throw new SqlError('the format text has one column of type VARCHAR beside the key', at);
+    throw new SqlError('the text format requires exactly one VARCHAR column besides the key', at);
   }
 }
 
@@ -115,7 +118,11 @@ async function partitionsOf(
     if (!isMissing) throw error;
   }
   const partitions = given.count('partitions');
-  if (partitions === undefined) throw new SqlError(`there is no topic ${topic}: WITH (partitions=4) makes it`, at);
+  if (partitions === undefined)
+    throw new SqlError(
+      `topic ${topic} does not exist; to create it, add a partition count, as in WITH (partitions=4)`,
+      at,
+    );
   const configs = { 'cleanup.policy': kind === 'TABLE' ? 'compact' : 'delete' };
   const [made] = await admin.createTopics([{ name: topic, partitions, ...replicasOf(given), configs }]);
   return made?.partitions ?? partitions;
@@ -127,8 +134,10 @@ export async function drop(
 ): Promise<string> {
   const known = find(parts, name);
   if (known === undefined || known.relation.kind !== of) {
-    if (known === undefined && ifExists) return `there is no ${of} ${name}`;
-    throw known === undefined ? missing(name, at) : new SqlError(`${name} is a ${known.relation.kind}`, at);
+    if (known === undefined && ifExists) return `${of} ${name} does not exist`;
+    throw known === undefined
+      ? missing(name, at)
+      : new SqlError(`${name} is a ${known.relation.kind}, not a ${of}`, at);
   }
   mustBeAllowed(parts, known);
   await parts.change((state) => {
@@ -137,9 +146,9 @@ export async function drop(
   });
   await parts.hasEnded();
   const { topic } = known.relation;
-  if (!deletesTopic) return `${of} ${known.relation.name} is dropped; its topic ${topic} stays`;
+  if (!deletesTopic) return `dropped ${of} ${known.relation.name}; its topic ${topic} was not deleted`;
   await parts.caller.client.admin().deleteTopics([topic]);
-  return `${of} ${known.relation.name} and its topic ${topic} are dropped`;
+  return `dropped ${of} ${known.relation.name} and deleted its topic ${topic}`;
 }
 
 export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: StatementParts): Promise<string> {
@@ -153,7 +162,7 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
   );
   const read = rows.map((given) => {
     if (given.length !== places.length)
-      throw new SqlError(`${places.length} values are wanted, not ${given.length}`, given[0]?.at ?? at);
+      throw new SqlError(`wrong number of values: expected ${places.length}, got ${given.length}`, given[0]?.at ?? at);
     const row: unknown[] = relation.columns.map(() => null);
     given.forEach((expression, index) => {
       const place = places[index] as number;
@@ -162,7 +171,8 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
     });
     const keyValues = keyPlaces.map((place) => row[place]);
     const hasKey = keyValues.some((one) => one !== null);
-    if (relation.kind === 'TABLE' && !hasKey) throw new SqlError('a row of a table needs its key', given[0]?.at ?? at);
+    if (relation.kind === 'TABLE' && !hasKey)
+      throw new SqlError('a row inserted into a table must have a key', given[0]?.at ?? at);
     return { row, key: hasKey ? Buffer.from(key.serialize(keyValues)) : null };
   });
   const { client } = parts.caller;
@@ -173,12 +183,12 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
       return { topic: relation.topic, key: keyBytes, value: Buffer.from(value.serialize(row)) };
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      throw new SqlError(`the schema of ${relation.name} does not allow this: ${why}`, rows[index]?.[0]?.at ?? at);
+      throw new SqlError(`the row does not match the schema of ${relation.name}: ${why}`, rows[index]?.[0]?.at ?? at);
     }
   });
   const producer = client.producer();
   await Promise.all(records.map((record) => producer.send(record)));
-  return `${records.length} ${records.length === 1 ? 'record is' : 'records are'} written to ${relation.name}`;
+  return `inserted ${records.length} ${records.length === 1 ? 'record' : 'records'} into ${relation.name}`;
 }
 
 /** Which columns of the relation the values are for. */
@@ -210,6 +220,7 @@ function literal(expression: Parameters<typeof compile>[0], type: RelationColumn
   const isConverted = compiled.type.kind === 'VARCHAR' || (compiled.type.kind === 'BIGINT' && type.kind === 'INTEGER');
   if (!isConverted) return as(compiled, type, expression.at).evaluate([]);
   const written = compile({ kind: 'cast', of: expression, type, at: expression.at }, { columns: [] }).evaluate([]);
-  if (written === null && compiled.evaluate([]) !== null) throw new SqlError(`this is no ${type.kind}`, expression.at);
+  if (written === null && compiled.evaluate([]) !== null)
+    throw new SqlError(`the value is not a valid ${type.kind}`, expression.at);
   return written;
 }

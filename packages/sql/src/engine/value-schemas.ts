@@ -31,7 +31,7 @@ export async function derivedSchema(relation: Relation, client: BarnabasClient, 
   if (problems.length === 0) return { text };
   throw new BarnabasError(
     'INCOMPATIBLE_SCHEMA',
-    `the columns do not fit version ${before?.version} of ${subjectOf(relation)}: ${problems.join('; ')}`,
+    `The columns are incompatible with version ${before?.version} of ${subjectOf(relation)}: ${problems.join('; ')}`,
   );
 }
 

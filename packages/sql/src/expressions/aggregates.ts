@@ -104,7 +104,7 @@ function ifFinite(value: unknown, state: never, change: Aggregate['remove']): un
 
 const sum: Make = (type, at) => {
   if (!isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
-    throw new SqlError(`${typeText(type)} has no sum`, at);
+    throw new SqlError(`cannot sum values of type ${typeText(type)}`, at);
   const kind = type.kind === 'INTEGER' || type.kind === 'BIGINT' ? BIGINT : DOUBLE;
   const add = (a: Whole | null, b: Whole | null): Whole | null =>
     kind === DOUBLE ? Number(a) + Number(b) : plus(a, b);
@@ -186,7 +186,7 @@ const ofTruths =
   (both: (a: boolean, b: boolean) => boolean): Make =>
   (type, at) => {
     if (type.kind !== 'BOOLEAN' && type.kind !== 'NULL')
-      throw new SqlError(`this is ${typeText(type)}, and has to be BOOLEAN`, at);
+      throw new SqlError(`expected BOOLEAN, got ${typeText(type)}`, at);
     const add = (a: unknown, b: unknown): unknown =>
       a === null || b === null ? (a ?? b) : both(a === true, b === true);
     return withOwnBatch({ result: BOOLEAN, state: BOOLEAN, empty: null, add, merge: add, give: itself });
@@ -249,5 +249,5 @@ export function aggregateOf(call: Call, type: SqlType): Aggregate {
   const make = isDistinct ? (known === 'COUNT' ? distinct : undefined) : BY_NAME.get(known);
   if (make !== undefined) return make(type, at);
   const why = isDistinct ? `${name} with DISTINCT` : name;
-  throw new SqlError(`${why} is for a SELECT that ends`, at);
+  throw new SqlError(`${why} is not supported in streaming queries`, at);
 }

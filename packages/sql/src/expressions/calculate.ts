@@ -32,7 +32,7 @@ export function negative(compiled: Compiled, at: number): Compiled {
 function number(compiled: Compiled, at: number): Compiled {
   if (isNumeric(compiled.type)) return compiled;
   if (compiled.type.kind === 'JSON' || compiled.type.kind === 'NULL') return as(compiled, DOUBLE, at);
-  throw new SqlError(`this is ${typeText(compiled.type)}, and has to be a number`, at);
+  throw new SqlError(`expected a number, got ${typeText(compiled.type)}`, at);
 }
 
 export function calculate(operator: BinaryOperator, left: Compiled, right: Compiled, at: number): Compiled {
@@ -76,7 +76,7 @@ function calculateTime(operator: BinaryOperator, left: Compiled, right: Compiled
       ([a, b]) => ((a as number) - (b as number)) / (areDays ? DAY_MS : 1),
     );
   }
-  if (operator !== '+' && operator !== '-') throw new SqlError(`${operator} has no meaning for TIMESTAMP`, at);
+  if (operator !== '+' && operator !== '-') throw new SqlError(`operator ${operator} is not defined for TIMESTAMP`, at);
   const areDays = isDate(left) && !isInterval(right);
   const unit = (operator === '+' ? 1 : -1) * (areDays ? DAY_MS : 1);
   return strict([left, as(right, BIGINT, at)], areDays ? DATE : TIMESTAMP, ([time, count]) =>

@@ -46,7 +46,7 @@ const spread = (
   result: (types, at) => {
     const type = firstOf(types);
     if (!isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
-      throw new SqlError(`${typeText(type)} has no ${name}`, at);
+      throw new SqlError(`${name} is not defined for type ${typeText(type)}`, at);
     return type.kind === 'JSON' || (type.kind === 'DOUBLE' && variantOf(type) !== 'numeric') ? DOUBLE : NUMERIC;
   },
   compute,

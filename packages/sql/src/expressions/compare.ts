@@ -22,7 +22,7 @@ export function compare(operator: Comparison, left: Compiled, right: Compiled, a
   const [a, b, type] = alike(left, right, at);
   const isEquality = operator === '=' || operator === '<>';
   if (!isEquality && (type.kind === 'MAP' || type.kind === 'STRUCT')) {
-    throw new SqlError(`values of type ${typeText(type)} have no order`, at);
+    throw new SqlError(`values of type ${typeText(type)} cannot be ordered`, at);
   }
   const holds = COMPARISONS[operator];
   return strict([a, b], BOOLEAN, ([one, other]) => {
@@ -41,7 +41,7 @@ export function alike(one: Compiled, other: Compiled, at: number): readonly [Com
   const json = a.kind === 'JSON' ? b : b.kind === 'JSON' ? a : undefined;
   const type = time ? TIMESTAMP : (json ?? commonType(a, b));
   if (type === undefined) {
-    throw new SqlError(`${typeText(a)} and ${typeText(b)} cannot be compared: CAST(… AS …) converts one of them`, at);
+    throw new SqlError(`cannot compare ${typeText(a)} with ${typeText(b)}; convert one of them with CAST(… AS …)`, at);
   }
   const to = (given: Compiled): Compiled => {
     const { type: from, evaluate } = placed(given, type, at);
@@ -59,8 +59,8 @@ export function quoted(compiled: Compiled, type: SqlType, at: number): Compiled 
   const short = type.kind === 'BOOLEAN' ? { t: 'true', f: 'false' }[text] : undefined;
   const value = cast(short ?? text, VARCHAR, type);
   if (value === null) {
-    const form = type.kind === 'TIMESTAMP' ? ": write '2026-07-01 12:00', which is UTC, or add a zone as +02" : '';
-    throw new SqlError(`${JSON.stringify(text)} is no ${typeText(type)}${form}`, at, 'value');
+    const form = type.kind === 'TIMESTAMP' ? "; write '2026-07-01 12:00' for UTC, or add an offset such as +02" : '';
+    throw new SqlError(`${JSON.stringify(text)} is not a valid ${typeText(type)}${form}`, at, 'value');
   }
   return { type, evaluate: () => value };
 }

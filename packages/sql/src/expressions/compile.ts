@@ -78,14 +78,14 @@ export function compile(expression: Expression, scope: Scope): Compiled {
       return element(inner(expression.of), inner(expression.index), at);
     case 'call': {
       const { name, given, isDistinct, isStar, filter, orderBy, over } = expression;
-      if (isDistinct || isStar) throw new SqlError(`${name} takes neither DISTINCT nor * here`, at);
-      if (over !== undefined) throw new SqlError('OVER is for what a SELECT that ends selects', at);
+      if (isDistinct || isStar) throw new SqlError(`${name} does not accept DISTINCT or * here`, at);
+      if (over !== undefined) throw new SqlError('OVER is allowed only in the select list of a batch query', at);
       if (filter !== undefined || orderBy !== undefined)
-        throw new SqlError(`${name} is no aggregate: it takes no FILTER and no ORDER BY`, at);
+        throw new SqlError(`${name} is not an aggregate function, so it does not accept FILTER or ORDER BY`, at);
       const values = given.map(inner);
       const called = callOf(name, values, scope, at);
       if (called.isSet === true && scope.around === undefined)
-        throw new SqlError(`${name} gives several rows, which is for a SELECT that ends`, at);
+        throw new SqlError(`set-returning function ${name} is not supported in streaming queries`, at);
       return called;
     }
   }
@@ -173,7 +173,8 @@ function rowEqualities({ operator, left, right, at }: Binary): readonly Expressi
   const areRows = left.kind === 'array' && left.isRow && right.kind === 'array' && right.isRow;
   if (!areRows || (operator !== '=' && operator !== '<>')) return undefined;
   const { items } = right;
-  if (items.length !== left.items.length) throw new SqlError('both rows have as many values', at);
+  if (items.length !== left.items.length)
+    throw new SqlError('the compared rows must have the same number of values', at);
   return left.items.map((one, place) => ({
     kind: 'binary',
     operator: '=',
@@ -245,7 +246,7 @@ function array(items: readonly Compiled[], isRow: boolean, at: number): Compiled
 }
 
 function innerQuery(query: Query, scope: Scope, at: number): InnerQuery {
-  if (scope.around === undefined) throw new SqlError('a query inside of another one is for a SELECT that ends', at);
+  if (scope.around === undefined) throw new SqlError('subqueries are not supported in streaming queries', at);
   return scope.around.query(query, scope);
 }
 
@@ -253,7 +254,7 @@ function subquery({ form, query, at }: Extract<Expression, { kind: 'subquery' }>
   const { types, rows } = innerQuery(query, scope, at);
   if (form === 'EXISTS') return { type: BOOLEAN, evaluate: (row) => rows(row).length > 0 };
   const [type = NULL, ...more] = types;
-  if (more.length > 0) throw new SqlError('a query that stands for a value has one column', query.at);
+  if (more.length > 0) throw new SqlError('a subquery used as an expression must return exactly one column', query.at);
   if (form === 'ARRAY') {
     return { type: { kind: 'ARRAY', element: type }, evaluate: (row) => rows(row).map(([value]) => value) };
   }
@@ -261,7 +262,7 @@ function subquery({ form, query, at }: Extract<Expression, { kind: 'subquery' }>
     type,
     evaluate: (row) => {
       const found = rows(row);
-      if (found.length > 1) throw new SqlError('a query that stands for a value has found more than one row', query.at);
+      if (found.length > 1) throw new SqlError('a subquery used as an expression returned more than one row', query.at);
       return found[0]?.[0] ?? null;
     },
   };
@@ -296,7 +297,10 @@ function field(of: Compiled, name: string, at: number): Compiled {
   if (type.kind === 'STRUCT') {
     const found = type.fields.find((one) => one.name.toLowerCase() === name.toLowerCase());
     if (found === undefined) {
-      throw new SqlError(`there is no field ${name}: there are ${type.fields.map((one) => one.name).join(', ')}`, at);
+      throw new SqlError(
+        `field ${name} does not exist; the fields are ${type.fields.map((one) => one.name).join(', ')}`,
+        at,
+      );
     }
     return strict([of], found.type, ([value]) => memberOfAny(value, found.name));
   }
@@ -305,7 +309,7 @@ function field(of: Compiled, name: string, at: number): Compiled {
     const isText = type.kind === 'VARCHAR';
     return { type: JSON_TYPE, evaluate: (row) => memberOfAny(opened(evaluate(row), isText), name) };
   }
-  throw new SqlError(`${typeText(type)} has no fields`, at);
+  throw new SqlError(`cannot access a field of type ${typeText(type)}`, at);
 }
 
 /** Texts that hold JSON open by themselves. */
@@ -321,7 +325,7 @@ function element({ type, evaluate }: Compiled, index: Compiled, at: number): Com
     const name = as(index, VARCHAR, at);
     return { type: type.value, evaluate: (row: Row) => memberOfAny(evaluate(row), String(name.evaluate(row))) };
   }
-  if (type.kind !== 'ARRAY' && type.kind !== 'JSON') throw new SqlError(`${typeText(type)} has no elements`, at);
+  if (type.kind !== 'ARRAY' && type.kind !== 'JSON') throw new SqlError(`cannot subscript type ${typeText(type)}`, at);
   if (type.kind === 'JSON' && index.type.kind === 'VARCHAR') {
     return { type, evaluate: (row: Row) => memberOfAny(evaluate(row), String(index.evaluate(row))) };
   }

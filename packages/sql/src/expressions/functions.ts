@@ -42,5 +42,5 @@ const ALIASES: Readonly<Record<string, string>> = {
 export function functionNamed(name: string, at: number): Make {
   const found = BY_NAME.get(ALIASES[name] ?? name);
   if (found !== undefined) return found.make;
-  throw new SqlError(`there is no function ${name}: SHOW FUNCTIONS lists those that there are`, at, 'function');
+  throw new SqlError(`function ${name} does not exist; use SHOW FUNCTIONS to list the functions`, at, 'function');
 }

@@ -24,7 +24,7 @@ export function as(given: Compiled, type: SqlType, at: number): Compiled {
   if (type.kind === 'JSON') return { type, evaluate: (row) => toJson(evaluate(row), from) };
   if (from.kind !== 'JSON' && !isWidening) {
     throw new SqlError(
-      `this is ${typeText(from)}, and has to be ${typeText(type)}: CAST(… AS ${typeText(type)}) converts it`,
+      `expected ${typeText(type)}, got ${typeText(from)}; convert it with CAST(… AS ${typeText(type)})`,
       at,
     );
   }
@@ -39,7 +39,7 @@ export function placed(compiled: Compiled, type: SqlType, at: number): Compiled 
   const read = (): unknown => (untyped.read === undefined ? cast(untyped.value, VARCHAR, type) : untyped.read(type));
   const value = untyped.value === null ? null : (read() ?? null);
   if (value === null && untyped.value !== null) {
-    throw new SqlError(`${JSON.stringify(untyped.value)} is no ${typeText(type)}`, at, 'value');
+    throw new SqlError(`${JSON.stringify(untyped.value)} is not a valid ${typeText(type)}`, at, 'value');
   }
   return { type, evaluate: () => value };
 }

@@ -39,7 +39,7 @@ export function amongElements(
   const list = placed(given, { kind: 'ARRAY', element: of.type }, at);
   const { type } = list;
   if (type.kind !== 'ARRAY' && type.kind !== 'JSON' && type.kind !== 'NULL')
-    throw new SqlError(`this is ${typeText(type)}, and has to be an ARRAY`, at);
+    throw new SqlError(`expected an ARRAY, got ${typeText(type)}`, at);
   const current = new Current(type.kind === 'ARRAY' ? type.element : type);
   const { evaluate } = compare(operator, of, current.compiled, at);
   return {
@@ -64,7 +64,8 @@ export function amongRows(
   width: number,
   at: number,
 ): Compiled {
-  if (types.length !== width) throw new SqlError(`the query has ${types.length} columns, and not ${width}`, at);
+  if (types.length !== width)
+    throw new SqlError(`the subquery returns the wrong number of columns: expected ${width}, got ${types.length}`, at);
   const type: SqlType = width === 1 ? (types[0] ?? NULL) : { kind: 'ARRAY', element: JSON_TYPE };
   if (width === 1 && operator === (isAll ? '<>' : '=')) {
     const isThere = lookUp(of, type, at);

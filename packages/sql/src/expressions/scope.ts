@@ -69,15 +69,15 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
   if (shown.length === 1) return shown[0] as number;
   if (shown.length > 1) {
     const places = shown.map((index) => `${columns[index]?.source ?? ''}.${name}`).join(' or ');
-    throw new SqlError(`the column ${name} is there more than once: write ${places}`, at);
+    throw new SqlError(`column ${name} is ambiguous; write ${places}`, at);
   }
   if (source !== undefined && !columns.some((column) => same(column.source, source))) {
     // order.items->name is a field of a column, for people who write points.
     const isColumn = columns.some((column) => same(column.name, source));
-    const why = isColumn ? `fields are written ${source}->${name}` : 'FROM and JOIN have no such name';
-    throw new SqlError(`there is no ${source} here: ${why}`, at, 'relation');
+    const why = isColumn ? `to access a field, write ${source}->${name}` : 'it does not appear in FROM or JOIN';
+    throw new SqlError(`unknown table or alias ${source}; ${why}`, at, 'relation');
   }
-  throw new SqlError(`there is no column ${name}: there are ${listed(columns, source)}`, at, 'column');
+  throw new SqlError(`column ${name} does not exist; available columns: ${listed(columns, source)}`, at, 'column');
 }
 
 function listed(columns: readonly Column[], source: string | undefined): string {

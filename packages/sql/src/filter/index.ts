@@ -61,7 +61,7 @@ class FilterCompiler {
     for (const [index, shorthand] of findShorthands(text).entries()) {
       const { at, end } = shorthand;
       if (index === MAX_SHORTHANDS)
-        throw new SqlError(`a filter has at most ${MAX_SHORTHANDS} comparisons: use IN`, at);
+        throw new SqlError(`a filter can have at most ${MAX_SHORTHANDS} comparisons; use IN`, at);
       this.#shorthands.set({ value: null, type: NULL }, shorthand);
       sql = sql.slice(0, at) + `$${index + 1}`.padEnd(end - at) + sql.slice(end);
     }

@@ -116,13 +116,13 @@ test('parts of the calendar are as PostgreSQL has them', async () => {
 });
 
 test.each([
-  ["SELECT ms FROM clicks WHERE ms = 'many'", 'column 32', '"many" is no BIGINT'],
-  ["SELECT interval '3 moons' FROM clicks", 'column 8', 'is no interval'],
-  ['SELECT user FROM clicks WHERE ms > ANY (user)', 'column 36', 'has to be an ARRAY'],
-  ["SELECT at AT TIME ZONE 'CET' FROM clicks", 'column 24', 'times are in UTC'],
+  ["SELECT ms FROM clicks WHERE ms = 'many'", 'column 32', '"many" is not a valid BIGINT'],
+  ["SELECT interval '3 moons' FROM clicks", 'column 8', 'is not a valid interval'],
+  ['SELECT user FROM clicks WHERE ms > ANY (user)', 'column 36', 'expected an ARRAY'],
+  ["SELECT at AT TIME ZONE 'CET' FROM clicks", 'column 24', "only 'UTC'"],
   ['CREATE TABLE a AS SELECT user FROM clicks WHERE at > now()', 'column 54', 'rowtime'],
-  ['SELECT user FROM clicks LIMIT 1 OFFSET 1 EMIT CHANGES', 'the end', 'leave out EMIT'],
-  ['WITH RECURSIVE a AS (SELECT 1 FROM a) SELECT * FROM a', 'column 16', 'a first query without a'],
+  ['SELECT user FROM clicks LIMIT 1 OFFSET 1 EMIT CHANGES', 'the end', 'not supported with EMIT'],
+  ['WITH RECURSIVE a AS (SELECT 1 FROM a) SELECT * FROM a', 'column 16', 'a query that does not read a'],
 ])('says what is wrong with %s', async (sql, place, why) => {
   let error: unknown;
   try {

@@ -70,7 +70,11 @@ function interval(text: string, at: number): Expression {
     const [whole = '', count, unit = ''] = PART.exec(text) ?? [];
     const name = unit.toLowerCase();
     const known = [name, name.replace(/s$/, '')].find((one) => Object.hasOwn(MS, one) || Object.hasOwn(MONTHS, one));
-    if (known === undefined) throw new SqlError(`${JSON.stringify(text)} is no interval, as '1 day 2 hours' is`, at);
+    if (known === undefined)
+      throw new SqlError(
+        `${JSON.stringify(text)} is not a valid interval; write an interval such as '1 day 2 hours'`,
+        at,
+      );
     ms += Math.round(Number(count) * (MS[known] ?? 0));
     months += Math.trunc(Number(count) * (MONTHS[known] ?? 0));
     end += whole.length;
@@ -163,7 +167,7 @@ function readCastType(reader: TokenReader, readType: Read<SqlType>): CastType {
   type ??= readType(reader);
   let size: number | undefined;
   if (isSized && reader.sign('(')) {
-    const sizes = reader.list(() => reader.wholeNumber('a number of digits'));
+    const sizes = reader.list(() => reader.wholeNumber('the number of digits'));
     reader.expectSign(')');
     size = type.kind === 'VARCHAR' ? sizes[0] : (sizes[1] ?? 0);
   }

@@ -34,7 +34,8 @@ function readLevel(reader: TokenReader, level: number): Expression {
 }
 
 function checkChain(reader: TokenReader, length: number): void {
-  if (length > MAX_CHAIN) reader.fail(`more than ${MAX_CHAIN} operators follow each other: IN takes a long list`);
+  if (length > MAX_CHAIN)
+    reader.fail(`the expression chains more than ${MAX_CHAIN} operators; use IN for a long list of values`);
 }
 
 /** Between comparisons and sums: ||, ~, @> and so on, also written as OPERATOR(pg_catalog.~). */
@@ -46,7 +47,7 @@ function readOperators(reader: TokenReader): Expression {
     if (isNamed) {
       reader.skip();
       reader.skip();
-      if (reader.token.kind === 'word') reader.anyName('a schema');
+      if (reader.token.kind === 'word') reader.anyName('a schema name');
       reader.sign('.');
     } else if (reader.token.kind !== 'sign' || !isOther(reader.token.text)) return left;
     const operator = reader.skip().text;
@@ -55,7 +56,7 @@ function readOperators(reader: TokenReader): Expression {
     const right = readLevel(reader, COMPARED);
     const comparison = COMPARISONS[operator];
     if (comparison !== undefined) left = { kind: 'binary', operator: comparison, left, right, at };
-    else left = otherOperator(operator, left, right, at) ?? reader.fail(`there is no operator ${operator}`);
+    else left = otherOperator(operator, left, right, at) ?? reader.fail(`operator ${operator} does not exist`);
   }
 }
 
@@ -127,10 +128,10 @@ function readComparison(reader: TokenReader): Expression {
       like === 'LIKE' ? of : { ...PLAIN_CALL, name: 'LOWER', given: [of], at };
     const pattern = cased(operand());
     const escape = reader.words('ESCAPE') ? reader.skip().text : '\\';
-    if ([...escape].length > 1) reader.fail('ESCAPE has one character');
+    if ([...escape].length > 1) reader.fail('the ESCAPE string must be empty or one character');
     return negated(isNot, { kind: 'like', of: cased(left), pattern, at, ...(escape !== '\\' && { escape }) });
   }
-  if (isNot) reader.fail('NOT is followed by BETWEEN, IN, LIKE or ILIKE here');
+  if (isNot) reader.fail('expected BETWEEN, IN, LIKE or ILIKE after NOT');
   return left;
 }
 
@@ -176,14 +177,14 @@ function readPostfix(reader: TokenReader): Expression {
       of = { kind: 'index', of, index, at };
     } else if (reader.sign('::')) of = readCast(reader, of, at, readType);
     else if (reader.words('AT', 'TIME', 'ZONE')) {
-      if (!/^(utc|gmt)$/i.test(reader.token.text)) reader.fail("times are in UTC here: AT TIME ZONE has 'UTC'");
+      if (!/^(utc|gmt)$/i.test(reader.token.text)) reader.fail("AT TIME ZONE supports only 'UTC'");
       reader.skip();
     } else if (reader.words('COLLATE')) {
       // Texts have one order.
-      do reader.anyName('a collation');
+      do reader.anyName('a collation name');
       while (reader.sign('.'));
     } else if ((isEnclosed || of.kind !== 'column') && reader.sign('.')) {
-      of = { kind: 'field', of, name: reader.anyName('a field'), at };
+      of = { kind: 'field', of, name: reader.anyName('a field name'), at };
     } else return of;
   }
 }
@@ -198,7 +199,7 @@ function readMember(reader: TokenReader, of: Expression, at: number): Expression
     const index: Expression = { kind: 'literal', value: isNegative ? -place : place + 1, type: BIGINT, at };
     return { kind: 'index', of, index, at };
   }
-  return { kind: 'field', of, name: kind === 'text' ? reader.skip().text : reader.name('a field'), at };
+  return { kind: 'field', of, name: kind === 'text' ? reader.skip().text : reader.name('a field name'), at };
 }
 
 function readPrimary(reader: TokenReader): Expression {
@@ -239,7 +240,7 @@ function readPrimary(reader: TokenReader): Expression {
   if (reader.isWord('EXISTS') && reader.ahead(1).text === '(') {
     reader.skip();
     reader.skip();
-    const query = readInnerQuery(reader) ?? reader.fail('EXISTS has a SELECT');
+    const query = readInnerQuery(reader) ?? reader.fail('expected a SELECT after EXISTS');
     reader.expectSign(')');
     return { kind: 'subquery', form: 'EXISTS', query, at };
   }
@@ -252,7 +253,7 @@ function readArray(reader: TokenReader, at: number): Expression | undefined {
   if (open !== '[' && open !== '(') return undefined;
   reader.skip();
   reader.skip();
-  const query = open === '(' ? (readInnerQuery(reader) ?? reader.fail('ARRAY( ) has a SELECT')) : undefined;
+  const query = open === '(' ? (readInnerQuery(reader) ?? reader.fail('expected a SELECT in ARRAY(…)')) : undefined;
   const items = query !== undefined || reader.isSign(']') ? [] : reader.list(() => readExpression(reader));
   reader.expectSign(open === '(' ? ')' : ']');
   return query === undefined
@@ -266,7 +267,7 @@ function numberOf(text: string, at: number): { readonly value: unknown; readonly
   if (Number.isSafeInteger(value)) return { value, type: value < 2 ** 31 ? SMALL : BIGINT };
   const exact = BigInt(text);
   if (exact >= 2n ** 63n)
-    throw new SqlError('the number is too large for BIGINT: write it with a point for DOUBLE', at);
+    throw new SqlError('the number is out of range for BIGINT; add a decimal point to make it a DOUBLE', at);
   return { value: exact, type: BIGINT };
 }
 
@@ -275,16 +276,16 @@ function readNamed(reader: TokenReader, at: number): Expression {
   const { token } = reader;
   const first = reader.optionalName() ?? (token.kind === 'word' ? keywordOfCall(reader) : undefined);
   if (first === undefined)
-    return reader.fail(token.kind === 'word' ? `${token.text} cannot stand here` : 'an expression is missing here');
+    return reader.fail(token.kind === 'word' ? `unexpected keyword ${token.text}` : 'expected an expression');
   if (reader.isSign('(')) return readCall(reader, first.toUpperCase(), at);
   if (!reader.sign('.')) return { kind: 'column', source: undefined, name: first, at };
-  const second = reader.anyName('a column');
+  const second = reader.anyName('a column name');
   if (isSchema(first) && reader.isSign('(')) return readCall(reader, second.toUpperCase(), at);
   if (!isSchema(first) || !reader.sign('.')) {
-    if (reader.isSign('.')) reader.fail(`a field is written ${first}.${second}->name`);
+    if (reader.isSign('.')) reader.fail(`to access a field, write ${first}.${second}->name`);
     return { kind: 'column', source: first, name: second, at };
   }
-  return { kind: 'column', source: second, name: reader.anyName('a column'), at };
+  return { kind: 'column', source: second, name: reader.anyName('a column name'), at };
 }
 
 function keywordOfCall(reader: TokenReader): string | undefined {
@@ -350,7 +351,7 @@ function readCase(reader: TokenReader, at: number): Expression {
       compared === undefined ? given : { kind: 'binary', operator: '=', left: compared, right: given, at: given.at };
     branches.push({ when, then: readExpression(reader) });
   }
-  if (branches.length === 0) reader.fail('WHEN is missing here');
+  if (branches.length === 0) reader.fail('expected WHEN');
   const otherwise = reader.words('ELSE') ? readExpression(reader) : undefined;
   reader.expectWords('END');
   return { kind: 'case', branches, otherwise, at };
@@ -358,7 +359,7 @@ function readCase(reader: TokenReader, at: number): Expression {
 
 export function readType(reader: TokenReader): SqlType {
   const { at, token } = reader;
-  const name = token.kind === 'word' ? reader.skip().text.toUpperCase() : reader.fail('a type is missing here');
+  const name = token.kind === 'word' ? reader.skip().text.toUpperCase() : reader.fail('expected a type');
   if (name === 'DOUBLE') reader.words('PRECISION');
   if (name === 'TIMESTAMP' && !reader.words('WITH', 'TIME', 'ZONE')) reader.words('WITHOUT', 'TIME', 'ZONE');
   const scalar = TYPE_NAMES[name];
@@ -371,9 +372,15 @@ export function readType(reader: TokenReader): SqlType {
     return scalar;
   }
   if (name === 'ARRAY' || name === 'MAP' || name === 'STRUCT') return readNested(reader, name);
-  const why = name === 'DECIMAL' || name === 'NUMERIC' ? 'use DOUBLE, or BIGINT with the smallest unit' : 'there are';
+  const why =
+    name === 'DECIMAL' || name === 'NUMERIC'
+      ? 'use DOUBLE, or BIGINT in the smallest unit. The supported types are'
+      : 'the supported types are';
   const types = ['BOOLEAN', 'INTEGER', 'BIGINT', 'DOUBLE', 'VARCHAR', 'BYTES', 'TIMESTAMP', 'JSON'];
-  throw new SqlError(`${name} is no type here: ${why} ${[...types, 'ARRAY<…>', 'MAP<…>', 'STRUCT<…>'].join(', ')}`, at);
+  throw new SqlError(
+    `type ${name} is not supported; ${why} ${[...types, 'ARRAY<…>', 'MAP<…>', 'STRUCT<…>'].join(', ')}`,
+    at,
+  );
 }
 
 function readNested(reader: TokenReader, kind: 'ARRAY' | 'MAP' | 'STRUCT'): SqlType {
@@ -383,12 +390,12 @@ function readNested(reader: TokenReader, kind: 'ARRAY' | 'MAP' | 'STRUCT'): SqlT
   if (kind === 'ARRAY') type = { kind, element: inner() };
   else if (kind === 'MAP') {
     const { at } = reader;
-    if (readType(reader).kind !== 'VARCHAR') throw new SqlError('the keys of a MAP are VARCHAR', at);
+    if (readType(reader).kind !== 'VARCHAR') throw new SqlError('MAP keys must be VARCHAR', at);
     reader.expectSign(',');
     type = { kind, value: inner() };
   } else {
     const fields = reader.list(() => {
-      const name = reader.name('a field');
+      const name = reader.name('a field name');
       reader.sign(':');
       return { name, type: inner() };
     });

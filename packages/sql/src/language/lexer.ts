@@ -57,7 +57,7 @@ export function tokensOf(sql: string): readonly Token[] {
     const word = take(WORD);
     const number = word === undefined ? take(NUMBER) : undefined;
     const text = word ?? number ?? take(SIGN);
-    if (text === undefined) throw new SqlError(`${JSON.stringify(quote)} has no meaning here`, at);
+    if (text === undefined) throw new SqlError(`unexpected character ${JSON.stringify(quote)}`, at);
     tokens.push({ kind: word !== undefined ? 'word' : number !== undefined ? 'number' : 'sign', text, at });
     at += text.length;
   }
@@ -69,7 +69,7 @@ function enclosed(sql: string, start: number, quote: string): { readonly text: s
   let text = '';
   for (let at = start + 1; ; ) {
     const end = sql.indexOf(quote, at);
-    if (end === -1) throw new SqlError(`the quote ${quote} is never closed`, start);
+    if (end === -1) throw new SqlError(`unterminated quoted text: the closing ${quote} is missing`, start);
     text += sql.slice(at, end);
     if (sql[end + 1] !== quote) return { text, end: end + 1 };
     text += quote;

@@ -18,14 +18,17 @@ export function parseStatements(
     if (reader.sign(';')) continue;
     const start = reader.at;
     const statement = readStatement(reader);
-    if (!reader.isAtEnd && !reader.isSign(';')) reader.fail('the statement is over here: ; is missing');
+    if (!reader.isAtEnd && !reader.isSign(';')) reader.fail('expected ; or the end of the statement');
     const isKept = statement.kind === 'insert-select' || (statement.kind === 'create' && statement.as !== undefined);
     if (isKept && reader.lastParameterAt >= start) {
-      throw new SqlError('a query that is kept has no parameters: write the values', reader.lastParameterAt);
+      throw new SqlError(
+        'parameters are not supported in persistent queries; use literal values',
+        reader.lastParameterAt,
+      );
     }
     if (isKept && reader.lastNowAt >= start) {
       throw new SqlError(
-        'NOW() never changes in a query that is kept: rowtime is the time of a record',
+        'NOW() is not supported in persistent queries, where it would never change; use rowtime for the timestamp of a record',
         reader.lastNowAt,
       );
     }
@@ -56,7 +59,7 @@ function readStatement(reader: TokenReader): Statement {
   if (reader.words('INSERT')) return readInsert(reader, at);
   if (reader.oneOf('SHOW', 'LIST') !== undefined) {
     const what = reader.oneOf('STREAMS', 'TABLES', 'QUERIES', 'FUNCTIONS');
-    return { kind: 'show', what: what ?? reader.fail('SHOW has STREAMS, TABLES, QUERIES or FUNCTIONS'), at };
+    return { kind: 'show', what: what ?? reader.fail('expected STREAMS, TABLES, QUERIES or FUNCTIONS after SHOW'), at };
   }
   if (reader.words('DESCRIBE')) return { kind: 'describe', name: reader.relationName('a name'), at };
   if (reader.words('EXPLAIN')) return { kind: 'explain', select: readQuery(reader), at };
@@ -67,11 +70,11 @@ function readStatement(reader: TokenReader): Statement {
     if (change === 'TERMINATE') return { kind: 'terminate', name, at };
     return { kind: change === 'PAUSE' ? 'pause' : 'resume', name, at };
   }
-  return reader.fail(`a statement begins with ${BEGINNINGS}`);
+  return reader.fail(`a statement must begin with ${BEGINNINGS}`);
 }
 
 function readKind(reader: TokenReader): RelationKind {
-  return reader.oneOf('STREAM', 'TABLE') ?? reader.fail('STREAM or TABLE is missing here');
+  return reader.oneOf('STREAM', 'TABLE') ?? reader.fail('expected STREAM or TABLE');
 }
 
 function readCreate(reader: TokenReader, at: number): Statement {
@@ -83,7 +86,7 @@ function readCreate(reader: TokenReader, at: number): Statement {
   const properties = reader.words('WITH') ? readProperties(reader) : new Map();
   const as = reader.words('AS') ? readQuery(reader) : undefined;
   if (as !== undefined && columns.length > 0) {
-    throw new SqlError('a query has its own columns: leave out those before AS', columns[0]?.at ?? at);
+    throw new SqlError('the query determines the columns; remove the column list before AS', columns[0]?.at ?? at);
   }
   return { kind: 'create', of, name, replaces, ifNotExists, columns, properties, as, at };
 }
@@ -91,7 +94,7 @@ function readCreate(reader: TokenReader, at: number): Statement {
 function readColumns(reader: TokenReader): readonly ColumnDefinition[] {
   const columns = reader.list(() => {
     const { at } = reader;
-    const name = reader.name('a column');
+    const name = reader.name('a column name');
     const type = readType(reader);
     const isKey = reader.words('PRIMARY', 'KEY') || reader.words('KEY');
     return { name, type, isKey, at };
@@ -107,12 +110,12 @@ function readProperties(reader: TokenReader): Properties {
     const { at } = reader;
     // FROM is a property too.
     const isPlain = reader.token.kind === 'text' || reader.token.kind === 'word';
-    const name = (isPlain ? reader.skip().text : reader.name('a property')).toLowerCase();
+    const name = (isPlain ? reader.skip().text : reader.name('a property name')).toLowerCase();
     reader.expectSign('=');
     const { kind, text } = reader.token;
-    if (kind !== 'text' && kind !== 'number' && kind !== 'word') reader.fail(`the value of ${name} is missing here`);
+    if (kind !== 'text' && kind !== 'number' && kind !== 'word') reader.fail(`expected a value for ${name}`);
     reader.skip();
-    if (properties.has(name)) throw new SqlError(`${name} is given twice`, at);
+    if (properties.has(name)) throw new SqlError(`${name} is specified more than once`, at);
     properties.set(name, { value: text, at });
   });
   reader.expectSign(')');
@@ -121,17 +124,17 @@ function readProperties(reader: TokenReader): Properties {
 
 function readInsert(reader: TokenReader, at: number): Statement {
   reader.expectWords('INTO');
-  const into = reader.relationName('a stream or table');
+  const into = reader.relationName('a stream or table name');
   let columns: readonly string[] = [];
   if (reader.sign('(')) {
-    columns = reader.list(() => reader.name('a column'));
+    columns = reader.list(() => reader.name('a column name'));
     reader.expectSign(')');
   }
   const properties = reader.words('WITH') ? readProperties(reader) : new Map();
   if (properties.size > 0 || reader.isWord('SELECT') || reader.isSign('(')) {
     return { kind: 'insert-select', into, columns, properties, select: readQuery(reader), at };
   }
-  if (!reader.words('VALUES')) reader.fail('VALUES or SELECT is missing here');
+  if (!reader.words('VALUES')) reader.fail('expected VALUES or SELECT');
   const rows = reader.list(() => {
     reader.expectSign('(');
     const values = reader.list(() => readExpression(reader));

@@ -39,7 +39,10 @@ function readRecursion(reader: TokenReader, name: string, id: number, read: () =
   if (!readsStep(query, id)) return { select: query };
   const [base, step, ...more] = isUnion(query) ? query.parts : [];
   if (base === undefined || step === undefined || more.length > 0 || readsStep(base, id)) {
-    throw new SqlError(`${name} reads itself: it has a first query without ${name}, UNION ALL, and one with it`, id);
+    throw new SqlError(
+      `recursive query ${name} must consist of a query that does not read ${name}, UNION ALL, and a query that does`,
+      id,
+    );
   }
   return { recursion: { id, base, step, isDistinct: isUnion(query) && query.distinctParts > 0 } };
 }
@@ -52,7 +55,7 @@ const enclosed = <T>(reader: TokenReader, read: () => T): T => {
 };
 
 const readColumnNames = (reader: TokenReader): readonly string[] =>
-  reader.isSign('(') ? enclosed(reader, () => reader.list(() => reader.anyName('a column'))) : [];
+  reader.isSign('(') ? enclosed(reader, () => reader.list(() => reader.anyName('a column name'))) : [];
 
 function readParts(reader: TokenReader): Query {
   const { at } = reader;
@@ -73,19 +76,27 @@ function readParts(reader: TokenReader): Query {
     }
   }
   const { emit, ...end } = readEnd(reader);
-  if (reader.isWord('UNION')) reader.fail('ORDER BY, EMIT and LIMIT stand behind the last query: put this one in ( )');
+  if (reader.isWord('UNION'))
+    reader.fail(
+      'ORDER BY, EMIT and LIMIT must follow the last query of a UNION; to apply them to this query, enclose it in parentheses',
+    );
   const [only] = parts as [Query];
   if (parts.length === 1) {
     const hasEnd = end.orderBy.length > 0 || end.limit !== undefined || end.offset > 0 || emit !== undefined;
     if (!isEnclosed && !isUnion(only)) return { ...only, ...end, emit };
     if (!hasEnd) return { ...only, at };
   }
-  if (emit === 'FINAL') throw new SqlError('EMIT FINAL is for one query with a window: put it into its ( )', at);
+  if (emit === 'FINAL')
+    throw new SqlError(
+      'EMIT FINAL applies to a single windowed query; put it inside the parentheses of that query',
+      at,
+    );
   const endless = parts.find((part) => part.emit === 'CHANGES');
   if (endless !== undefined)
-    throw new SqlError('EMIT CHANGES stands behind the last query, outside of ( )', endless.at);
+    throw new SqlError('EMIT CHANGES must follow the last query, outside any parentheses', endless.at);
   const union: Union = { parts, distinctParts, ...end, emit, at };
-  if (selectsOf(union).length > MAX_SELECTS) throw new SqlError(`a UNION has ${MAX_SELECTS} queries at most`, at);
+  if (selectsOf(union).length > MAX_SELECTS)
+    throw new SqlError(`a UNION can combine at most ${MAX_SELECTS} queries`, at);
   return union;
 }
 
@@ -121,7 +132,8 @@ function readValues(reader: TokenReader): Select {
   reader.expectWords('VALUES');
   const rows = reader.list(() => enclosed(reader, () => reader.list(() => readExpression(reader))));
   const unequal = rows.find(({ length }) => length !== rows[0]?.length);
-  if (unequal !== undefined) throw new SqlError('all rows of VALUES have as many values', unequal[0]?.at ?? at);
+  if (unequal !== undefined)
+    throw new SqlError('all rows of VALUES must have the same number of values', unequal[0]?.at ?? at);
   return {
     ...PLAIN_SELECT,
     items: [{ kind: 'star', source: undefined, at }],
@@ -136,24 +148,25 @@ function readEnd(reader: TokenReader): Pick<Select, 'orderBy' | 'limit' | 'offse
   const orderBy = readOrder(reader);
   let emit: Select['emit'];
   const readEmit = (): void => {
-    if (reader.words('EMIT')) emit = reader.oneOf('CHANGES', 'FINAL') ?? reader.fail('EMIT has CHANGES or FINAL');
+    if (reader.words('EMIT'))
+      emit = reader.oneOf('CHANGES', 'FINAL') ?? reader.fail('expected CHANGES or FINAL after EMIT');
   };
   readEmit();
   let [limit, offset]: [number | undefined, number] = [undefined, 0];
   for (;;) {
-    if (reader.words('LIMIT')) limit = reader.words('ALL') ? undefined : readCount(reader, 'a limit');
+    if (reader.words('LIMIT')) limit = reader.words('ALL') ? undefined : readCount(reader, 'the limit');
     else if (reader.words('OFFSET')) {
-      offset = readCount(reader, 'an offset');
+      offset = readCount(reader, 'the offset');
       reader.oneOf('ROWS', 'ROW');
     } else if (reader.words('FETCH')) {
       reader.oneOf('FIRST', 'NEXT');
-      limit = reader.isWord('ROW') || reader.isWord('ROWS') ? 1 : readCount(reader, 'a limit');
+      limit = reader.isWord('ROW') || reader.isWord('ROWS') ? 1 : readCount(reader, 'the limit');
       reader.oneOf('ROWS', 'ROW');
       reader.expectWords('ONLY');
     } else break;
   }
   if (emit === undefined) readEmit();
-  if (emit !== undefined && offset > 0) reader.fail('OFFSET is for a query that ends: leave out EMIT');
+  if (emit !== undefined && offset > 0) reader.fail('OFFSET is not supported with EMIT; remove one of them');
   return { orderBy, limit, offset, emit };
 }
 
@@ -240,7 +253,7 @@ function named(reader: TokenReader, source: Omit<Source, 'alias'>): Source {
 
 /** The schema `public` has all topics, streams and tables, and need not be named. */
 function readPlace(reader: TokenReader): { readonly schema: string | undefined; readonly name: string } {
-  const what = 'a stream or table';
+  const what = 'a stream or table name';
   const first = reader.name(what);
   if (!isSchema(first) || !reader.sign('.')) return { schema: undefined, name: first };
   return { schema: isPublic(first) ? undefined : first.toLowerCase(), name: reader.anyName(what) };
@@ -280,7 +293,8 @@ function readWithin(reader: TokenReader): Join['within'] {
 function readWindow(reader: TokenReader): WindowClause {
   const { at } = reader;
   const kind =
-    reader.oneOf('TUMBLING', 'HOPPING', 'SESSION') ?? reader.fail('a window is TUMBLING, HOPPING or SESSION');
+    reader.oneOf('TUMBLING', 'HOPPING', 'SESSION') ??
+    reader.fail('expected a window type: TUMBLING, HOPPING or SESSION');
   reader.expectSign('(');
   const graced = (): number | undefined => {
     const graceMs = reader.sign(',') ? (reader.expectWords('GRACE', 'PERIOD'), reader.duration()) : undefined;

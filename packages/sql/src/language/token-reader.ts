@@ -51,7 +51,7 @@ export class TokenReader {
   #selects = 0;
   #copied = 0;
   /** Reads a query inside of an expression. */
-  readQuery: (reader: TokenReader) => Query = () => this.fail('no query can stand here');
+  readQuery: (reader: TokenReader) => Query = () => this.fail('a subquery is not allowed here');
   /** By names in small letters. */
   #named: ReadonlyMap<string, Named> = new Map();
 
@@ -135,11 +135,11 @@ export class TokenReader {
   }
 
   expectSign(text: string): void {
-    if (!this.sign(text)) this.fail(`${text} is missing here`);
+    if (!this.sign(text)) this.fail(`expected "${text}"`);
   }
 
   expectWords(...words: readonly string[]): void {
-    if (!this.words(...words)) this.fail(`${words.join(' ')} is missing here`);
+    if (!this.words(...words)) this.fail(`expected ${words.join(' ')}`);
   }
 
   fail(why: string): never {
@@ -152,7 +152,7 @@ export class TokenReader {
     if (name !== undefined) return name;
     const { kind, text } = this.token;
     if (kind === 'word') this.fail(`${text.toUpperCase()} is a keyword: write "${text}" to use it as ${what}`);
-    return this.fail(`${what} is missing here`);
+    return this.fail(`expected ${what}`);
   }
 
   /** Of a stream, a table or a topic. All are in the schema `public`, for programs that name it. */
@@ -177,7 +177,7 @@ export class TokenReader {
     const { kind, text } = this.token;
     const isName = kind === 'name' || (kind === 'word' && !RESERVED.has(text.toUpperCase()));
     if (!isName) return undefined;
-    if (text === '') this.fail('a name has at least one character');
+    if (text === '') this.fail('a name must not be empty');
     this.skip();
     return text;
   }
@@ -189,7 +189,7 @@ export class TokenReader {
     // While a statement is described, its parameters are NULL.
     const value = Number(given === undefined ? text : (given.value ?? 0));
     const isNumber = kind === 'number' || given !== undefined;
-    if (!isNumber || !Number.isSafeInteger(value) || value < 0) this.fail(`${what} is a whole number`);
+    if (!isNumber || !Number.isSafeInteger(value) || value < 0) this.fail(`${what} must be a non-negative integer`);
     this.skip();
     return value;
   }
@@ -199,7 +199,7 @@ export class TokenReader {
     const { text, at } = this.token;
     this.#lastParameterAt = at;
     const found = this.parameters[Number(text) - 1];
-    if (found === undefined) throw new SqlError(`there is no value for $${text}`, at, 'parameter');
+    if (found === undefined) throw new SqlError(`no value was supplied for parameter $${text}`, at, 'parameter');
     return found;
   }
 
@@ -225,7 +225,7 @@ export class TokenReader {
     if (found === undefined) return undefined;
     this.#selects += found.size;
     this.#copied += found.size;
-    if (this.#copied > MAX_COPIED_SELECTS) this.fail('the names of WITH stand for too many queries');
+    if (this.#copied > MAX_COPIED_SELECTS) this.fail('the WITH clauses expand to too many queries');
     return found.content;
   }
 
@@ -239,10 +239,10 @@ export class TokenReader {
 
   /** `5 MINUTES`, in milliseconds. */
   duration(): number {
-    const count = this.wholeNumber('a duration begins with its number, which');
+    const count = this.wholeNumber('the number in a duration');
     const unit = this.token.kind === 'word' ? this.token.text.toUpperCase().replace(/S$/, '') : '';
     const size = UNITS[unit];
-    if (size === undefined) this.fail('a duration has one of the units MILLISECONDS, SECONDS, MINUTES, HOURS, DAYS');
+    if (size === undefined) this.fail('expected a duration unit: MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS');
     this.skip();
     return count * size;
   }
@@ -250,7 +250,7 @@ export class TokenReader {
   /** What is inside of so much else would take more stack than there is. */
   nested<T>(read: () => T): T {
     this.#depth += 1;
-    if (this.#depth > MAX_DEPTH) this.fail(`more than ${MAX_DEPTH} things are inside of each other`);
+    if (this.#depth > MAX_DEPTH) this.fail(`the statement is nested more than ${MAX_DEPTH} levels deep`);
     const found = read();
     this.#depth -= 1;
     return found;

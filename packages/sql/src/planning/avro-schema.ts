@@ -18,7 +18,10 @@ const PRIMITIVES: Partial<Record<SqlType['kind'], unknown>> = {
 export function avroSchemaOf(columns: readonly NamedType[], name: string, at: number): object {
   const fields = columns.map((column) => {
     if (!NAME.test(column.name))
-      throw new SqlError(`Avro has no fields called ${column.name}, but letters, digits and _: use AS`, at);
+      throw new SqlError(
+        `${column.name} is not a valid Avro field name; use AS to choose a name of letters, digits and _`,
+        at,
+      );
     return { name: column.name, type: ['null', typeOf(column, `${name}_${column.name}`, at)], default: null };
   });
   return { type: 'record', name, fields };
@@ -39,7 +42,10 @@ function typeOf({ name, type }: NamedType, recordName: string, at: number): unkn
     default: {
       const primitive = PRIMITIVES[type.kind];
       if (primitive !== undefined) return primitive;
-      throw new SqlError(`${name} is ${typeText(type)}, which has no schema: CAST it to VARCHAR or a STRUCT`, at);
+      throw new SqlError(
+        `${name} has type ${typeText(type)}, which cannot be represented in a schema; CAST it to VARCHAR or a STRUCT`,
+        at,
+      );
     }
   }
 }

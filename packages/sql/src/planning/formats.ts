@@ -15,13 +15,13 @@ export type KeyValues = readonly unknown[];
 function converted(value: unknown, { name, type }: NamedType): unknown {
   const found = convert(value, type);
   if (found !== undefined) return found;
-  throw new Error(`${name} is ${kindOf(value)}, and has to be ${typeText(type)}`);
+  throw new Error(`${name} must be ${typeText(type)}, but is ${kindOf(value)}`);
 }
 
 function kindOf(value: unknown): string {
-  if (Array.isArray(value)) return 'a list';
-  if (typeof value === 'bigint') return 'a number beyond 64 bits';
-  return typeof value === 'string' ? 'a text' : `a ${typeof value}`;
+  if (Array.isArray(value)) return 'an array';
+  if (typeof value === 'bigint') return 'a number that exceeds 64 bits';
+  return typeof value === 'string' ? 'a string' : `a ${typeof value}`;
 }
 
 /** Rows on their way between steps, and in stores: an array of JSON. */
@@ -53,7 +53,7 @@ export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serd
         ),
       deserialize(bytes) {
         const value = parsed(bytes.toString());
-        if (!isObject(value)) throw new Error('the key is no JSON object');
+        if (!isObject(value)) throw new Error('the key is not a JSON object');
         return columns.map((column) => converted(memberOf(value, column.name), column));
       },
     };
@@ -103,7 +103,7 @@ export interface SchemaDecoder {
 
 export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaDecoder | undefined): ValueReader {
   const ofObject = (value: unknown, dated = value): readonly unknown[] => {
-    if (!isObject(value) || !isObject(dated)) throw new Error('the value is no JSON object');
+    if (!isObject(value) || !isObject(dated)) throw new Error('the value is not a JSON object');
     return columns.map((column) => {
       if (column.isKey) return undefined;
       return converted(memberOf(hasTime(column.type) ? dated : value, column.name), column);
@@ -117,7 +117,7 @@ export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaD
         read: (bytes) => columns.map((column) => (column.isKey ? undefined : converted(bytes.toString(), column))),
       };
     case 'schema': {
-      if (schemas === undefined) throw new Error('schemas are not to be had here');
+      if (schemas === undefined) throw new Error('the schema registry is not available here');
       const isDated = columns.some(({ type }) => hasTime(type));
       return {
         ready: (bytes) => schemas.ready(bytes),
@@ -149,7 +149,7 @@ export function valueSerde(
   { columns, valueFormat }: Pick<Relation, 'columns' | 'valueFormat'>,
   encoder?: RowEncoder,
 ): Serde<Row> {
-  if (valueFormat === 'schema' && encoder === undefined) throw new Error('rows need the encoder of their schema');
+  if (valueFormat === 'schema' && encoder === undefined) throw new Error('the schema format requires an encoder');
   const text = columns.findIndex(({ isKey }) => !isKey);
   return {
     serialize: (row) => {
@@ -161,7 +161,7 @@ export function valueSerde(
       );
     },
     deserialize: () => {
-      throw new Error('what a query writes is not read back by it');
+      throw new Error('a query must not deserialize its own output');
     },
   };
 }

@@ -52,7 +52,9 @@ export function tableOfGroups(
         const given = toInputs(row);
         if (hasKey(given)) return given;
         // The query counts what it leaves out, and says why.
-        throw new Error(`${names.join(', ')} is NULL, and a kept table has its rows by it: COALESCE gives them a name`);
+        throw new Error(
+          `the grouping key (${names.join(', ')}) is NULL, but the rows of a persistent table require a key; use COALESCE to supply a default`,
+        );
       })
       // Nothing is left to take out, but states on disk are called by the numbers of steps.
       .filter((_key, row) => hasKey(row));
@@ -85,6 +87,6 @@ function batchesOf(grouping: Grouping, select: Select): Batches | undefined {
 }
 
 function sessionsOf(window: Extract<WindowClause, { kind: 'SESSION' }>, select: Select): SessionWindows {
-  if (window.gapMs === 0) throw new SqlError('the gap between sessions is longer than 0', window.at);
+  if (window.gapMs === 0) throw new SqlError('the session gap must be greater than 0', window.at);
   return SessionWindows.ofInactivityGapAndGrace(window.gapMs, graceOf(window, select));
 }

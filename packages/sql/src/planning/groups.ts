@@ -73,7 +73,7 @@ export function placeOf(expression: Expression, scope: Scope): number | undefine
 export function aggregatesIn(expression: Expression): readonly Call[] {
   if (expression.kind === 'call' && expression.over === undefined && isAggregate(expression.name)) {
     const inside = partsOf(expression).flatMap(aggregatesIn);
-    if (inside[0] !== undefined) throw new SqlError('an aggregate cannot be inside of another one', inside[0].at);
+    if (inside[0] !== undefined) throw new SqlError('aggregate functions cannot be nested', inside[0].at);
     return [expression];
   }
   return partsOf(expression).flatMap(aggregatesIn);
@@ -126,7 +126,7 @@ export function groupingOf(
 ): Grouping {
   const groups = by.map((expression) => {
     const [aggregate] = aggregatesIn(expression);
-    if (aggregate !== undefined) throw new SqlError('GROUP BY has no aggregates', aggregate.at);
+    if (aggregate !== undefined) throw new SqlError('aggregate functions are not allowed in GROUP BY', aggregate.at);
     return { ...compile(expression, flow), text: textOf(expression, flow), name: nameOf(expression) };
   });
   const calls = callsOf(computed, flow, read);
@@ -204,10 +204,10 @@ export function changed(
 export function checkGroups(flow: Flow, select: Select, { calls }: Grouping, computed: readonly Expression[]): void {
   const { window, emit, at } = select;
   if (emit === 'FINAL' && window === undefined) {
-    throw new SqlError('EMIT FINAL needs a WINDOW: nothing else is ever over', at);
+    throw new SqlError('EMIT FINAL requires a WINDOW, because only windowed results become final', at);
   }
   if (flow.kind === 'STREAM') return;
-  if (window !== undefined) throw new SqlError('a window is for streams: a table has its newest rows', window.at);
+  if (window !== undefined) throw new SqlError('WINDOW is supported only on streams, not on tables', window.at);
   const lasting = calls.find(({ aggregate }) => aggregate.remove === undefined);
   if (lasting !== undefined) throw aggregateOfTable(computed, lasting.text, flow);
 }
@@ -216,15 +216,12 @@ const isWindowTime = ({ name, source }: Extract<Expression, { kind: 'column' }>,
   source === undefined && columns.some((column) => column.name === name.toLowerCase());
 
 const notGrouped = ({ name, at }: Extract<Expression, { kind: 'column' }>): SqlError =>
-  new SqlError(
-    `${name} has a value for each row, not for a group: add it to GROUP BY, or use an aggregate such as LAST(${name})`,
-    at,
-  );
+  new SqlError(`column ${name} must appear in GROUP BY or be used in an aggregate function such as LAST(${name})`, at);
 
 function aggregateOfTable(computed: readonly Expression[], text: string, scope: Scope): SqlError {
   const call = computed.flatMap(aggregatesIn).find((one) => textOf(one, scope) === text);
-  const why = 'rows of a table change, and it does not say what was there before: COUNT, SUM and AVG do';
-  return new SqlError(`${call?.name ?? 'this'} cannot be taken of a table: ${why}`, call?.at ?? 0);
+  const why = 'it cannot retract the old value when a row changes; use COUNT, SUM or AVG';
+  return new SqlError(`${call?.name ?? 'this'} is not supported on a table: ${why}`, call?.at ?? 0);
 }
 
 const nameOf = (expression: Expression): string => {
@@ -238,7 +235,7 @@ function callsOf(computed: readonly Expression[], scope: Scope, read: ReadAggreg
     const text = textOf(call, scope);
     if (calls.has(text)) continue;
     if (call.isStar && call.name !== 'COUNT')
-      throw new SqlError(`${call.name}(*) has no meaning: only COUNT(*) has`, call.at);
+      throw new SqlError(`${call.name}(*) is not valid; only COUNT accepts *`, call.at);
     calls.set(text, { text, ...read(call, scope) });
   }
   return [...calls.values()];
@@ -246,8 +243,8 @@ function callsOf(computed: readonly Expression[], scope: Scope, read: ReadAggreg
 
 const keptAggregate: ReadAggregate = (call, scope) => {
   const { name, given, isStar, orderBy, at } = call;
-  if (orderBy !== undefined) throw new SqlError(`${name} with an order is for a SELECT that ends`, at);
-  if (!isStar && given.length !== 1) throw new SqlError(`${name} takes one value`, at);
+  if (orderBy !== undefined) throw new SqlError(`${name} with ORDER BY is not supported in streaming queries`, at);
+  if (!isStar && given.length !== 1) throw new SqlError(`${name} takes one argument`, at);
   const value = valueOf(call, scope);
   return { value, aggregate: aggregateOf(call, value?.type ?? BIGINT) };
 };
@@ -264,8 +261,12 @@ export const graceOf = (window: WindowClause, select: Select): number =>
   window.graceMs ?? (select.emit === 'FINAL' ? 0 : GRACE_MS);
 
 export function windowsOf(window: Exclude<WindowClause, { kind: 'SESSION' }>, select: Select): TimeWindows {
-  if (window.sizeMs === 0 || window.advanceMs === 0) throw new SqlError('a window is longer than 0', window.at);
+  if (window.sizeMs === 0 || window.advanceMs === 0)
+    throw new SqlError('the window size and advance must be greater than 0', window.at);
   if (window.advanceMs > window.sizeMs)
-    throw new SqlError('windows advance by their size at most, or records would be in none', window.at);
+    throw new SqlError(
+      'the window advance must not exceed the window size, or some records would belong to no window',
+      window.at,
+    );
   return TimeWindows.ofSizeAndGrace(window.sizeMs, graceOf(window, select)).advanceBy(window.advanceMs);
 }

@@ -42,7 +42,11 @@ export function expressionsOf(item: SelectItem, { columns }: Scope, naming: Nami
     (column) =>
       column.isHidden !== true && (source === undefined || column.source.toLowerCase() === source.toLowerCase()),
   );
-  if (chosen.length === 0) throw new SqlError(`there is no ${source ?? 'column'} here`, at);
+  if (chosen.length === 0)
+    throw new SqlError(
+      source === undefined ? 'there are no columns to select' : `unknown table or alias ${source}`,
+      at,
+    );
   const isTwice = ({ name }: Column): boolean =>
     chosen.filter((column) => column.name.toLowerCase() === name.toLowerCase()).length > 1;
   return chosen.map((column) => {
@@ -112,7 +116,7 @@ function nameOf(expression: Expression): string {
 export function resolved(by: Expression, written: readonly Written[]): Expression {
   if (by.kind === 'literal' && typeof by.value === 'number') {
     const chosen = written[by.value - 1];
-    if (chosen === undefined) throw new SqlError(`there are ${written.length} columns`, by.at);
+    if (chosen === undefined) throw new SqlError(`the column position must be between 1 and ${written.length}`, by.at);
     return chosen.expression;
   }
   if (by.kind !== 'column' || by.source !== undefined) return by;
@@ -133,7 +137,7 @@ export function named(
     if (taken.has(chosen.toLowerCase())) {
       const isWritten = name !== '' && expression.kind !== 'call';
       if (isWritten && naming === 'unique')
-        throw new SqlError(`two columns are called ${name}: AS gives one another name`, expression.at);
+        throw new SqlError(`column name ${name} is used more than once; rename one with AS`, expression.at);
       if (!isWritten) chosen = `${chosen}_${at + 1}`;
     }
     taken.add(chosen.toLowerCase());

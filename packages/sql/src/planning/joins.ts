@@ -18,9 +18,9 @@ type EqualityJoin = Join & { readonly kind: 'INNER' | 'LEFT' | 'FULL'; readonly 
 function checked(clause: Join): EqualityJoin {
   const { kind, on, at } = clause;
   if (kind === 'RIGHT')
-    throw new SqlError('a query that goes on has no RIGHT JOIN: name the other side first, and use LEFT JOIN', at);
+    throw new SqlError('RIGHT JOIN is not supported in streaming queries; swap the two sides and use LEFT JOIN', at);
   if (on === undefined)
-    throw new SqlError('a query that goes on joins by ON, with one equality such as a.id = b.id', at);
+    throw new SqlError('a join in a streaming query requires ON with one equality, such as a.id = b.id', at);
   return { ...clause, kind, on };
 }
 
@@ -28,10 +28,10 @@ export function join(left: Flow, right: Flow, given: Join): Flow {
   const clause = checked(given);
   const { at, within } = clause;
   if (left.kind === 'TABLE' && right.kind === 'STREAM') {
-    throw new SqlError('name the stream first: a stream is joined with a table, not a table with a stream', at);
+    throw new SqlError('in a join of a stream and a table, the stream must be on the left', at);
   }
   if (left.kind === 'STREAM' && right.kind === 'STREAM') return streams(left, right, clause);
-  if (within !== undefined) throw new SqlError('WITHIN is for two streams: a table has its newest value', at);
+  if (within !== undefined) throw new SqlError('WITHIN is supported only in a join of two streams', at);
   if (left.kind === 'STREAM') return withTable(left, right as TableFlow, clause);
   return tables(left, right as TableFlow, clause);
 }
@@ -47,7 +47,7 @@ interface Equality {
 /** ON a.x = b.y, in either order. */
 function equality(left: Flow, right: Flow, on: Expression): Equality {
   if (on.kind !== 'binary' || on.operator !== '=') {
-    throw new SqlError('ON has one equality, such as a.id = b.id: other conditions belong into WHERE', on.at);
+    throw new SqlError('ON must be a single equality, such as a.id = b.id; move other conditions to WHERE', on.at);
   }
   const sides = [on.left, on.right];
   for (const [one, other] of [sides, sides.toReversed()] as [Expression, Expression][]) {
@@ -59,7 +59,10 @@ function equality(left: Flow, right: Flow, on: Expression): Equality {
       rightAt: columnOf(other, right),
     };
   }
-  throw new SqlError('each side of the equality has columns of one side of the join', on.at);
+  throw new SqlError(
+    'each side of the equality must refer to a different side of the join, and only to that side',
+    on.at,
+  );
 }
 
 /** Whether the expression can be computed on the one side. Where both sides have such columns, it must say which. */
@@ -75,7 +78,10 @@ function belongs(expression: Expression, side: Flow, other: Flow): boolean {
   };
   if (!fits(side)) return false;
   if (!fits(other)) return true;
-  throw new SqlError('both sides of the join have this: write which is meant, as in a.id', expression.at);
+  throw new SqlError(
+    'the expression is ambiguous because it matches both sides of the join; qualify it, as in a.id',
+    expression.at,
+  );
 }
 
 const columnOf = (expression: Expression, side: Flow): number | undefined =>
@@ -102,10 +108,10 @@ const keyed = ({ stream }: StreamFlow, { evaluate }: Compiled) =>
   });
 
 function streams(left: StreamFlow, right: StreamFlow, { kind, within, on, at }: EqualityJoin): Flow {
-  if (within === undefined) throw new SqlError('two streams are joined WITHIN a time, such as WITHIN 10 MINUTES', at);
+  if (within === undefined) throw new SqlError('a join of two streams requires WITHIN, such as WITHIN 10 MINUTES', at);
   const { left: a, right: b, leftAt } = equality(left, right, on);
   const type = commonType(a.type, b.type);
-  if (type === undefined) throw new SqlError(`${typeText(a.type)} and ${typeText(b.type)} cannot be compared`, on.at);
+  if (type === undefined) throw new SqlError(`cannot compare ${typeText(a.type)} with ${typeText(b.type)}`, on.at);
   const key: FlowKey = {
     columns: [{ name: 'key', type }],
     serde: keySerde([{ name: 'key', type }], 'json'),
@@ -127,7 +133,7 @@ function streams(left: StreamFlow, right: StreamFlow, { kind, within, on, at }: 
 }
 
 function withTable(left: StreamFlow, right: TableFlow, { kind, on, at }: EqualityJoin): Flow {
-  if (kind === 'FULL') throw new SqlError('a stream and a table have INNER JOIN and LEFT JOIN', at);
+  if (kind === 'FULL') throw new SqlError('a join of a stream and a table must be an INNER JOIN or a LEFT JOIN', at);
   const { left: a, rightAt, leftAt } = equality(left, right, on);
   const type = keyType(right, rightAt, on);
   const key = { columns: right.key.columns, serde: right.key.serde, at: leftAt === undefined ? undefined : [leftAt] };
@@ -145,9 +151,9 @@ function keyType({ key, columns }: TableFlow, at: number | undefined, on: Expres
   const names = key.columns.map(({ name }) => name).join(', ');
   const why =
     key.columns.length > 1
-      ? `its key is made of ${names}, and only tables with one column as key can be joined`
-      : `that is ${names}`;
-  throw new SqlError(`a table is joined by its primary key: ${why}`, on.at);
+      ? `this table has the composite key (${names}), and only single-column keys are supported`
+      : `join on ${names}`;
+  throw new SqlError(`a table must be joined on its primary key: ${why}`, on.at);
 }
 
 function tables(left: TableFlow, right: TableFlow, { kind, on, at }: EqualityJoin): Flow {
@@ -166,7 +172,7 @@ function tables(left: TableFlow, right: TableFlow, { kind, on, at }: EqualityJoi
           : left.table.outerJoin(right.table, joined, { value });
     return { kind: 'TABLE', table, columns, key: kind === 'FULL' ? { ...left.key, at: undefined } : left.key };
   }
-  if (kind === 'FULL') throw new SqlError('FULL JOIN of tables needs the primary keys of both', at);
+  if (kind === 'FULL') throw new SqlError('a FULL JOIN of two tables must be on the primary keys of both', at);
   const reference = as(a, type, on.at);
   const foreignKeyOf = (row: Row): KeyValues | null => {
     const found = reference.evaluate(row);

@@ -64,10 +64,14 @@ export function planSelect(
   const isGrouped =
     select.isDistinct || select.groupBy.length > 0 || computed.some((one) => aggregatesIn(one).length > 0);
   if (!isGrouped) {
-    if (select.having !== undefined) throw new SqlError('HAVING is for groups: use WHERE', select.having.at);
+    if (select.having !== undefined)
+      throw new SqlError(
+        'HAVING requires GROUP BY or an aggregate function; use WHERE to filter rows',
+        select.having.at,
+      );
     if (select.window !== undefined)
-      throw new SqlError('a window needs an aggregate, such as COUNT(*)', select.window.at);
-    if (select.emit === 'FINAL') throw new SqlError('EMIT FINAL is for windows', select.at);
+      throw new SqlError('WINDOW requires an aggregate function, such as COUNT(*)', select.window.at);
+    if (select.emit === 'FINAL') throw new SqlError('EMIT FINAL requires a WINDOW', select.at);
   }
   const common = { sources: sources.relations };
   if (isGrouped) return { ...grouped(flow, select, { written, order, computed, isKept, isBatched }), ...common };
@@ -76,7 +80,8 @@ export function planSelect(
 
 function filtered(flow: Flow, where: Expression): Flow {
   const [aggregate] = aggregatesIn(where);
-  if (aggregate !== undefined) throw new SqlError('WHERE comes before groups: use HAVING for aggregates', aggregate.at);
+  if (aggregate !== undefined)
+    throw new SqlError('aggregate functions are not allowed in WHERE; use HAVING', aggregate.at);
   const { evaluate } = condition(where, flow);
   const holds = (_key: KeyValues, row: Row): boolean => evaluate(row) === true;
   return flow.kind === 'STREAM'
@@ -103,12 +108,15 @@ function grouped(
   }: Selected & { readonly computed: readonly Expression[]; readonly isKept: boolean; readonly isBatched: boolean },
 ): Result {
   if (select.partitionBy[0] !== undefined)
-    throw new SqlError('groups are kept by GROUP BY: leave out PARTITION BY', select.partitionBy[0].at);
+    throw new SqlError(
+      'PARTITION BY is not allowed in a grouped query, which is partitioned by its GROUP BY columns',
+      select.partitionBy[0].at,
+    );
   const isStar = (one: Written): boolean =>
     select.items.some((item) => item.kind === 'star' && item.at === one.expression.at);
   const star = select.isDistinct ? undefined : written.find(isStar);
   if (star !== undefined)
-    throw new SqlError('* selects rows, and here are groups: name the columns', star.expression.at);
+    throw new SqlError('* is not allowed in a grouped query; list the columns', star.expression.at);
   const by = select.isDistinct
     ? [...select.groupBy, ...written.map(({ expression }) => expression)]
     : select.groupBy.map((one) => resolved(one, written));
@@ -166,8 +174,8 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
   const exploded = written.find(({ expression }) => isExplosion(expression));
   const items = named(written, (expression) => {
     if (!isExplosion(expression)) return compile(expression, flow);
-    if (flow.kind === 'TABLE') throw new SqlError('EXPLODE is for streams', expression.at);
-    if (expression !== exploded?.expression) throw new SqlError('a query has one EXPLODE', expression.at);
+    if (flow.kind === 'TABLE') throw new SqlError('EXPLODE is supported only on streams', expression.at);
+    if (expression !== exploded?.expression) throw new SqlError('a query can have only one EXPLODE', expression.at);
     const { type, evaluate } = compile(expression.given[0] as Expression, flow);
     if (type.kind !== 'ARRAY' && type.kind !== 'JSON')
       throw new SqlError(`EXPLODE takes an ARRAY, not ${typeText(type)}`, expression.at);
@@ -181,7 +189,10 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
   const kept = flow.key.at?.map(placeOf);
   if (flow.kind === 'TABLE') {
     if (select.partitionBy[0] !== undefined)
-      throw new SqlError('PARTITION BY is for streams: a table keeps its key', select.partitionBy[0].at);
+      throw new SqlError(
+        'PARTITION BY is supported only on streams; the key of a table cannot change',
+        select.partitionBy[0].at,
+      );
     const output = flow.table.mapValues(project).toStream() as KStream<KeyValues, Row | null>;
     return {
       kind: 'TABLE',
@@ -199,7 +210,8 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
     const values = by.map((expression) => compile(expression, flow));
     key = by.map((expression) => {
       const place = items.findIndex((item) => textOf(item.expression) === textOf(expression));
-      if (place === -1) throw new SqlError('what a stream is partitioned by has to be selected too', expression.at);
+      if (place === -1)
+        throw new SqlError('a PARTITION BY expression must also appear in the select list', expression.at);
       return place;
     });
     serde = keySerde(

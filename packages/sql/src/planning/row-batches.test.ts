@@ -102,7 +102,7 @@ test('a row without a value to group by is left out, and told', () => {
   table.commit();
   expect(Object.fromEntries(table.rows)).toEqual({ '["a"]': '["a",1]' });
   expect(table.leftOut).toHaveLength(2);
-  expect(table.leftOut[0]).toContain('team is NULL, and a kept table has its rows by it');
+  expect(table.leftOut[0]).toContain('key (team) is NULL');
 });
 
 test('a group changes once for all rows since the last commit', () => {

@@ -26,13 +26,13 @@ export function relationOf({ kind, columns, key }: Planned, options: SinkOptions
   if (kind !== options.kind) {
     const why =
       kind === 'TABLE'
-        ? 'its rows change, so it makes a TABLE'
-        : 'it has a row for each record, so it makes a STREAM; GROUP BY makes tables';
-    throw new SqlError(`this query does not make a ${options.kind}: ${why}`, at);
+        ? 'its rows are updated, so the result is a TABLE'
+        : 'it returns a row for each record, so the result is a STREAM; use GROUP BY to produce a table';
+    throw new SqlError(`this query does not produce a ${options.kind}: ${why}`, at);
   }
   if (kind === 'TABLE' && key === undefined) {
     throw new SqlError(
-      'a table keeps its rows by what they are grouped by, and by window_start with a window: select these columns too',
+      'the select list must include the key of the table: the GROUP BY columns, and window_start if the query has a window',
       at,
     );
   }
@@ -40,7 +40,7 @@ export function relationOf({ kind, columns, key }: Planned, options: SinkOptions
     ({ name: called, type }, place): RelationColumn => ({ name: called, type, isKey: key?.includes(place) === true }),
   );
   if (valueFormat === 'text' && made.filter(({ isKey }) => !isKey).length !== 1) {
-    throw new SqlError('text has one column beside the key: use the format json', at);
+    throw new SqlError('the text format requires exactly one column besides the key; use the json format', at);
   }
   return { name, kind, topic, columns: made, valueFormat, keyFormat, timestamp: undefined, partitions };
 }
@@ -52,29 +52,35 @@ export function rowsOf(
   { columns: listed, at }: { readonly columns: readonly string[]; readonly at: number },
 ): Planned {
   if (planned.kind === 'TABLE')
-    throw new SqlError(
-      'a stream takes rows that stay, and those of this query change: CREATE TABLE … AS keeps them',
-      at,
-    );
+    throw new SqlError('cannot insert into a stream from a query whose rows are updated; use CREATE TABLE … AS', at);
   const names = listed.length === 0 ? planned.columns.map(({ name }) => name) : listed;
   if (names.length !== planned.columns.length)
-    throw new SqlError(`${names.length} columns are listed, and the query has ${planned.columns.length}`, at);
+    throw new SqlError(
+      `the number of target columns (${names.length}) does not match the number of query columns (${planned.columns.length})`,
+      at,
+    );
   const values: Compiled[] = columns.map(({ type }) => ({ type, evaluate: () => null }));
   const places = names.map((name, from) => {
     const place = columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
     const column = columns[place];
     if (column === undefined) {
       const known = columns.map((one) => one.name).join(', ');
-      throw new SqlError(`the stream has no column ${name}: AS gives the value one of the names ${known}`, at);
+      throw new SqlError(
+        `the stream has no column ${name}; use AS to name the value after one of its columns: ${known}`,
+        at,
+      );
     }
     const { type = VARCHAR, isNull = false } = planned.columns[from] ?? {};
     const given: Compiled = { type: isNull ? NULL : type, evaluate: (row) => row[from] };
     if (commonType(given.type, column.type)?.kind !== column.type.kind)
-      throw new SqlError(`${name} is ${typeText(type)} here, and ${typeText(column.type)} in the stream: use CAST`, at);
+      throw new SqlError(
+        `column ${name} is ${typeText(type)} in the query but ${typeText(column.type)} in the stream; use CAST`,
+        at,
+      );
     values[place] = as(given, column.type, at);
     return place;
   });
-  if (new Set(places).size < places.length) throw new SqlError('a column is there twice', at);
+  if (new Set(places).size < places.length) throw new SqlError('a column is specified more than once', at);
   return {
     ...planned,
     columns: columns.map(({ name, type }) => ({ name, type, isNull: false })),

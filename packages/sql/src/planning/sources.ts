@@ -31,13 +31,16 @@ export class Sources {
   flow(source: Source): Flow {
     const { name, alias, at } = source;
     if (!isNamedSource(source)) {
-      const why = source.rows === undefined ? 'a subquery is for a SELECT that ends' : 'FROM is missing';
-      throw new SqlError(`${why}: a query that goes on reads streams and tables, which CREATE … AS keeps`, at);
+      const why = source.rows === undefined ? 'a subquery is not supported here' : 'FROM is missing';
+      throw new SqlError(
+        `${why}: a streaming query must read a stream or table, which you can create with CREATE … AS`,
+        at,
+      );
     }
     const relation = this.parts.catalog(name);
     if (relation === undefined) {
       throw new SqlError(
-        `there is no stream or table ${name}: SHOW STREAMS and SHOW TABLES list them, CREATE STREAM makes one of a topic`,
+        `stream or table ${name} does not exist; list them with SHOW STREAMS and SHOW TABLES, or define one on a topic with CREATE STREAM`,
         at,
         'relation',
       );
@@ -46,7 +49,7 @@ export class Sources {
     const known = this.#read.get(topic);
     if (known !== undefined && known.relation.name !== relation.name) {
       throw new SqlError(
-        `${known.relation.name} and ${relation.name} are both of topic ${topic}: a query reads a topic once`,
+        `${known.relation.name} and ${relation.name} both use topic ${topic}, but a query can read a topic only once`,
         at,
       );
     }

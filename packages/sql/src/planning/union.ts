@@ -22,15 +22,22 @@ const planWith = (query: Query, parts: PlanParts, sources: Sources): Planned =>
 
 /** Streams that go on: each row is passed on as it comes, whichever query it is of. */
 function merged(union: Union, parts: PlanParts, sources: Sources): Planned {
-  if (union.comparison !== undefined) throw new SqlError(`${union.comparison} is for a SELECT that ends`, union.at);
+  if (union.comparison !== undefined)
+    throw new SqlError(`${union.comparison} is not supported in streaming queries`, union.at);
   if (union.distinctParts > 0)
-    throw new SqlError('UNION leaves doubles out of a result that ends: here it is UNION ALL', union.at);
+    throw new SqlError(
+      'UNION removes duplicates, which is not supported in streaming queries; use UNION ALL',
+      union.at,
+    );
   const planned = union.parts.map((part) => {
     if (part.orderBy.length > 0 || part.limit !== undefined || part.offset > 0)
-      throw new SqlError('a query that goes on has no ORDER BY and no LIMIT between UNION ALL', part.at);
+      throw new SqlError(
+        'ORDER BY, LIMIT and OFFSET are not supported in the branches of a streaming UNION ALL',
+        part.at,
+      );
     const one = planWith(part, parts, sources);
     if (one.kind === 'TABLE')
-      throw new SqlError('UNION ALL goes on with streams, and the rows of this query change', part.at);
+      throw new SqlError('a streaming UNION ALL can combine only streams, but this query produces a table', part.at);
     return one;
   });
   const { columns, converters } = unionColumns(
@@ -71,14 +78,17 @@ export function unionColumns(parts: readonly UnionPart[]): {
   const types = first.columns.map(typeOf);
   for (const { columns, at } of parts) {
     if (columns.length !== types.length)
-      throw new SqlError(`this query has ${columns.length} columns, and the first one has ${types.length}`, at);
+      throw new SqlError(
+        `each query of a UNION must have the same number of columns: this one has ${columns.length}, and the first has ${types.length}`,
+        at,
+      );
     columns.forEach((column, place) => {
       const [before, own] = [types[place] as SqlType, typeOf(column)];
       const common = commonType(before, own);
       if (common === undefined) {
         const name = first.columns[place]?.name ?? '';
         throw new SqlError(
-          `column ${place + 1} (${name}) is ${typeText(own)} here, and ${typeText(before)} before: CAST makes them alike`,
+          `column ${place + 1} (${name}) is ${typeText(own)} in this query but ${typeText(before)} in the preceding ones; use CAST to make the types match`,
           at,
         );
       }

@@ -25,7 +25,7 @@ export const readAggregate =
     const { given, isStar, isDistinct, orderBy, name, at } = call;
     const wanted = collectedAggregate(name)?.parameters ?? 1;
     if (!isStar && given.length !== wanted)
-      throw new SqlError(`${name} takes ${wanted === 1 ? 'one value' : `${wanted} values`}`, at);
+      throw new SqlError(`${name} takes ${wanted === 1 ? 'one argument' : `${wanted} arguments`}`, at);
     if (isDistinct || orderBy !== undefined || collectedAggregate(name) !== undefined)
       return collected(call, scope, memory);
     const value = valueOf(call, scope);

@@ -7,7 +7,7 @@ const INNER = '  ';
 export function explained(query: Query): readonly string[] {
   if (!isUnion(query)) return select(query);
   const parts = query.parts.flatMap((part, at) => [`query ${at + 1}`, ...indented(explained(part))]);
-  const doubles = query.distinctParts > 0 ? [`leave out doubles of the first ${query.distinctParts} queries`] : [];
+  const doubles = query.distinctParts > 0 ? [`remove duplicates from the first ${query.distinctParts} queries`] : [];
   const compared =
     query.comparison === undefined ? [] : [`${query.comparison}: compare the first query with the second`];
   return [...parts, ...compared, ...doubles, ...end(query)];
@@ -20,33 +20,35 @@ function select(query: Select): readonly string[] {
   return [
     ...source(from, 'read'),
     ...joins.flatMap(join),
-    ...(where === undefined ? [] : ['keep rows by WHERE']),
-    ...(window === undefined ? [] : [`put rows into ${window.kind} windows`]),
-    ...(groupBy.length === 0 ? [] : [`group by ${groupBy.length === 1 ? 'a value' : `${groupBy.length} values`}`]),
-    ...(having === undefined ? [] : ['keep groups by HAVING']),
-    ...(isDistinct ? ['leave out doubles'] : []),
+    ...(where === undefined ? [] : ['filter rows by WHERE']),
+    ...(window === undefined ? [] : [`assign rows to ${window.kind} windows`]),
+    ...(groupBy.length === 0
+      ? []
+      : [`group by ${groupBy.length === 1 ? '1 expression' : `${groupBy.length} expressions`}`]),
+    ...(having === undefined ? [] : ['filter groups by HAVING']),
+    ...(isDistinct ? ['remove duplicates'] : []),
     ...end(query),
   ];
 }
 
 function source({ name, alias, select: inner, rows, call, recursion }: Source, does: string): readonly string[] {
   if (rows !== undefined) return [`${does} ${rows.length} rows of VALUES`];
-  if (call !== undefined) return [`${does} what ${call.name} gives`];
+  if (call !== undefined) return [`${does} the result of ${call.name}`];
   if (recursion !== undefined) {
-    const steps = [...explained(recursion.base), 'again and again', ...indented(explained(recursion.step))];
-    return [`${does} the recursion ${alias}`, ...indented(steps)];
+    const steps = [...explained(recursion.base), 'repeat', ...indented(explained(recursion.step))];
+    return [`${does} recursive query ${alias}`, ...indented(steps)];
   }
-  if (inner !== undefined) return [`${does} the query ${alias}`, ...indented(explained(inner))];
-  return [`${does} ${name} as it is now`];
+  if (inner !== undefined) return [`${does} subquery ${alias}`, ...indented(explained(inner))];
+  return [`${does} a snapshot of ${name}`];
 }
 
 const join = ({ kind, source: joined }: Join): readonly string[] => source(joined, `${kind} JOIN, in memory:`);
 
 function end({ orderBy, offset, limit }: Pick<Select, 'orderBy' | 'offset' | 'limit'>): readonly string[] {
-  const most = limit === undefined ? '' : `, and keep ${offset + limit}`;
+  const most = limit === undefined ? '' : `, keeping the top ${offset + limit}`;
   return [
     ...(orderBy.length === 0 ? [] : [`sort${most}`]),
-    ...(offset === 0 ? [] : [`leave out ${offset} rows`]),
-    ...(limit === undefined ? [] : [`end after ${limit} rows`]),
+    ...(offset === 0 ? [] : [`skip ${offset} ${offset === 1 ? 'row' : 'rows'}`]),
+    ...(limit === undefined ? [] : [`limit to ${limit} ${limit === 1 ? 'row' : 'rows'}`]),
   ];
 }

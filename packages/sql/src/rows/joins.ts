@@ -181,8 +181,7 @@ export function conditionsOf(
   const named = using.map((name): Expression => {
     const [one, other] = [left, right].map((columns): Expression => {
       const column = columns.find((each) => each.name.toLowerCase() === name.toLowerCase());
-      if (column === undefined)
-        throw new SqlError(`there is no column ${name} on both sides of the join`, at, 'column');
+      if (column === undefined) throw new SqlError(`column ${name} must exist on both sides of the join`, at, 'column');
       return { kind: 'column', source: column.source, name, at };
     }) as [Expression, Expression];
     return { kind: 'binary', operator: '=', left: one, right: other, at };

@@ -6,7 +6,7 @@ import { nameOf } from '../planning/memory-groups.js';
 export const tooLarge = (bytes: number): BarnabasError =>
   new BarnabasError(
     'POLICY_VIOLATION',
-    `the query needs more than ${Math.round(bytes / 1024 / 1024)} MiB of memory (barnabas.sql.query.max.bytes): CREATE TABLE … AS keeps its state on disk`,
+    `The query exceeds the memory limit of ${Math.round(bytes / 1024 / 1024)} MiB (barnabas.sql.query.max.bytes). Use CREATE TABLE … AS, which stores its state on disk.`,
   );
 
 export class Memory {
@@ -66,7 +66,7 @@ export class Turns {
     this.#rows = 0;
     throw new BarnabasError(
       'POLICY_VIOLATION',
-      'for one row of the query millions of others are looked at, which takes too long: join by an equality',
+      'The query is too expensive: it examines millions of rows for a single row. Join on an equality.',
     );
   }
 

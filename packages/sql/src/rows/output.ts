@@ -58,9 +58,9 @@ export class Output {
     ];
     const hasAggregates = computed.some((one) => aggregatesIn(one).length > 0);
     if (window !== undefined && groupBy.length === 0 && !hasAggregates)
-      throw new SqlError('a window needs an aggregate, such as COUNT(*)', window.at);
+      throw new SqlError('WINDOW requires an aggregate function, such as COUNT(*)', window.at);
     if (select.emit === 'FINAL' && window === undefined)
-      throw new SqlError('EMIT FINAL needs a WINDOW: nothing else is ever over', select.at);
+      throw new SqlError('EMIT FINAL requires a WINDOW, because only windowed results become final', select.at);
     if (groupBy.length > 0 || having !== undefined || hasAggregates) {
       checkStar(select, written);
       const by = groupBy.map((one) => groupedBy(one, scope, written));
@@ -93,7 +93,7 @@ function checkStar({ items }: Select, written: readonly Written[]): void {
     items.some((item) => item.kind === 'star' && item.at === expression.at),
   );
   if (star !== undefined)
-    throw new SqlError('* selects rows, and here are groups: name the columns', star.expression.at);
+    throw new SqlError('* is not allowed in a grouped query; list the columns', star.expression.at);
 }
 
 /** GROUP BY name is a column of the rows, if there is one, and else an item that is called so. */

@@ -68,7 +68,8 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
       name === 'FIRST_VALUE' ? 0 : (lastPeer[place] ?? 0);
     return { type: value.type, begin: () => (all, place) => value.evaluate(all.rows[placeOf(all, place)] as Row) };
   }
-  if (!isAggregate(name)) throw new SqlError(`${name} has no OVER`, at);
+  if (!isAggregate(name))
+    throw new SqlError(`${name} is not a window or aggregate function, so it does not accept OVER`, at);
   const { over: _over, ...plain } = call;
   const { value: input, aggregate } = readAggregate(memory)(plain, scope);
   // An aggregate sees the rows up to the last one that is equal in the order.

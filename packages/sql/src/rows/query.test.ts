@@ -141,7 +141,7 @@ test('a UNION reads one query after the other', async () => {
     null,
   ]);
   expect(await rowsOf(`(${few} LIMIT 1) UNION ALL ${few} LIMIT 2`)).toEqual([0, 0]);
-  await expect(rowsOf(`${few} UNION ${few} ORDER BY 2`)).rejects.toThrow('there are 1 columns');
+  await expect(rowsOf(`${few} UNION ${few} ORDER BY 2`)).rejects.toThrow('between 1 and 1');
 });
 
 test('WITH gives queries names, and OFFSET leaves out the first rows', async () => {

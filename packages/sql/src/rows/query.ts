@@ -52,6 +52,6 @@ export class FiniteQuery {
   /** After the rows: what is missing from them. */
   get skipped(): string | undefined {
     if (this.#skipped === 0) return undefined;
-    return `${this.#skipped} records could not be read and are left out: ${this.#firstFailure}`;
+    return `skipped ${this.#skipped} ${this.#skipped === 1 ? 'record' : 'records'} that could not be read: ${this.#firstFailure}`;
   }
 }

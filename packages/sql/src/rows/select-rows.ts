@@ -70,7 +70,7 @@ export class SelectRows implements Rows {
     const conditions = conjunctsOf(select.where);
     const aggregate = conditions.flatMap(aggregatesIn)[0];
     if (aggregate !== undefined)
-      throw new SqlError('WHERE comes before groups: use HAVING for aggregates', aggregate.at);
+      throw new SqlError('aggregate functions are not allowed in WHERE; use HAVING', aggregate.at);
     const { scope, steps, times } = this.#join(select, conditions);
     this.#steps = steps;
     this.#where = compiledConditions(conditions, scope);
@@ -184,7 +184,7 @@ export class SelectRows implements Rows {
       const rightTimes = timesIn(rows, right).map((place) => leftWidth + place);
       if (within !== undefined) {
         if (times.length === 0 || rightTimes.length === 0)
-          throw new SqlError('WITHIN is for two streams: a table has its newest value', at);
+          throw new SqlError('WITHIN is supported only in a join of two streams', at);
         conditions.push(withinTime(within, [...times], rightTimes));
       }
       times.push(...rightTimes);
@@ -253,7 +253,7 @@ function withoutDoubles(
   right: readonly Column[],
   { using, kind, at }: Join,
 ): readonly Column[] {
-  if (using.length > 0 && kind === 'FULL') throw new SqlError('FULL JOIN has ON, and no USING', at);
+  if (using.length > 0 && kind === 'FULL') throw new SqlError('USING is not supported with FULL JOIN; use ON', at);
   const isUsed = ({ name }: Column): boolean => using.some((one) => one.toLowerCase() === name.toLowerCase());
   const hidden = (columns: readonly Column[]): readonly Column[] =>
     columns.map((column) => (isUsed(column) ? { ...column, isHidden: true } : column));

@@ -94,7 +94,7 @@ export class RecursiveRows implements Rows {
     this.#step = context.open(step, outer);
     if (before !== undefined) context.steps.set(id, before);
     if (this.#step.columns.length !== this.columns.length)
-      throw new SqlError('both queries of a recursion have as many columns', step.at);
+      throw new SqlError('both parts of a recursive query must have the same number of columns', step.at);
     const parts = [this.#base, this.#step].map(({ columns }, at) => ({
       columns: columns.map(({ name, type }) => ({ name, type, isNull: type.kind === 'NULL' })),
       at: at === 0 ? base.at : step.at,

@@ -32,7 +32,7 @@ export function openSource(source: Source, context: QueryContext, outer: Outer):
   const stored = systemRows(source.schema, name, at, context.connection);
   if (stored !== undefined) return stored;
   throw new SqlError(
-    `there is no stream or table ${name}: SHOW STREAMS and SHOW TABLES list them, CREATE STREAM makes one of a topic`,
+    `stream or table ${name} does not exist; list them with SHOW STREAMS and SHOW TABLES, or define one on a topic with CREATE STREAM`,
     at,
     'relation',
   );

@@ -24,11 +24,11 @@ export class TopicRows implements Rows {
 
   /** Who needs its rows more than once keeps them. */
   prepare(): Promise<void> {
-    return Promise.reject(new Error('a topic is read once'));
+    return Promise.reject(new Error('a topic can be read only once'));
   }
 
   now(): never {
-    throw new Error('a topic is read once');
+    throw new Error('a topic can be read only once');
   }
 
   async *stream(): AsyncGenerator<Row, void> {

@@ -148,6 +148,6 @@ class UnionRun {
 function ordered(by: Expression, columns: readonly PlannedColumn[]): Expression {
   if (by.kind !== 'literal' || typeof by.value !== 'number') return by;
   const column = columns[by.value - 1];
-  if (column === undefined) throw new SqlError(`there are ${columns.length} columns`, by.at);
+  if (column === undefined) throw new SqlError(`the column position must be between 1 and ${columns.length}`, by.at);
   return { kind: 'column', source: undefined, name: column.name, place: by.value - 1, at: by.at };
 }

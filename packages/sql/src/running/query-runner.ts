@@ -96,10 +96,10 @@ export class QueryRunner {
         return;
       } catch (error) {
         if (left === 1) {
-          logger.warn('What a dropped query has left could not be removed', {
+          logger.warn('Failed to clean up after a dropped query', {
             query: definition.relation.name,
             error: toBarnabasError(error).message,
-            action: `delete the group ${id} and the topics that begin with it`,
+            action: `Delete the group ${id} and the topics whose names start with that ID`,
           });
         }
         const waitMs = pauseMs;
@@ -191,7 +191,8 @@ class RunningQuery {
     const statement = parsed?.statement;
     const select = statement !== undefined && 'select' in statement ? statement.select : undefined;
     const wanted = statement?.kind === 'create' ? statement.as : select;
-    if (wanted === undefined) throw new BarnabasError('INVALID_REQUEST', 'the stored query is none');
+    if (wanted === undefined)
+      throw new BarnabasError('INVALID_REQUEST', 'The stored definition does not contain a query');
     const builder = new StreamsBuilder();
     const { schemas, clientOptions, stateDirectory } = this.parts;
     const planned = plan(wanted, {
@@ -224,11 +225,11 @@ class RunningQuery {
     this.#skipped += 1;
     if (this.#problem === undefined) {
       this.#problem = error.message;
-      this.parts.logger.warn('A query leaves a record out that it cannot read; others are only counted', {
+      this.parts.logger.warn('Skipped a record that a query cannot read; further skipped records are only counted', {
         query: this.definition.relation.name,
         error: error.message,
         ...place,
-        action: 'compare the record with the columns: "DESCRIBE" shows them',
+        action: 'Compare the record with the columns that DESCRIBE shows',
       });
     }
     return 'continue' as const;
@@ -238,11 +239,11 @@ class RunningQuery {
     if (this.#isClosed) return;
     this.#hasFailed = true;
     this.#problem = error instanceof Error ? error.message : String(error);
-    this.parts.logger.warn('A query has failed, and is started again', {
+    this.parts.logger.warn('Restarting a failed query', {
       query: this.definition.relation.name,
       error: this.#problem,
       pauseMs: this.#pauseMs,
-      action: 'nothing, unless it fails again and again',
+      action: 'No action is needed unless the query fails repeatedly',
     });
     const before = this.#streams;
     this.#timer = this.parts.timers.after(this.#pauseMs, () => {

@@ -12,7 +12,7 @@ import type { FunctionDefinition, Make } from './make.js';
 const arrayOf = ({ type }: Compiled, at: number): SqlType => {
   if (type.kind === 'ARRAY') return type.element;
   if (type.kind === 'JSON') return JSON_TYPE;
-  throw new SqlError(`this is ${typeText(type)}, and has to be an ARRAY`, at);
+  throw new SqlError(`expected an ARRAY, got ${typeText(type)}`, at);
 };
 
 export const length: Make = (given, at) => {
@@ -118,7 +118,7 @@ function kindOf(value: unknown): string {
 }
 
 const builtObject: Make = (given, at) => {
-  if (given.length % 2 !== 0) throw new SqlError('an object is built of names and values', at);
+  if (given.length % 2 !== 0) throw new SqlError('the arguments must be pairs of a name and a value', at);
   return {
     type: JSON_TYPE,
     evaluate: (row) => {

@@ -32,7 +32,7 @@ export function fixed(
 export function checkCount(given: readonly unknown[], least: number, most: number, at: number): void {
   if (given.length >= least && given.length <= most) return;
   const wanted = least === most ? `${least}` : most === Infinity ? `${least} or more` : `${least} to ${most}`;
-  throw new SqlError(`this function takes ${wanted} values, not ${given.length}`, at);
+  throw new SqlError(`wrong number of function arguments: expected ${wanted}, got ${given.length}`, at);
 }
 
 /** BIGINT for whole numbers, and DOUBLE for others. `ofBig`: of numbers that only a bigint holds. */
@@ -69,5 +69,8 @@ const MOST_CHARACTERS = 10_000_000;
 /** Throws where a text would have too many characters, before it is made. */
 export function checkLength(characters: number): void {
   if (characters <= MOST_CHARACTERS) return;
-  throw new BarnabasError('POLICY_VIOLATION', `a text would have more than ${MOST_CHARACTERS} characters`);
+  throw new BarnabasError(
+    'POLICY_VIOLATION',
+    `The resulting string would exceed the limit of ${MOST_CHARACTERS} characters`,
+  );
 }

@@ -128,7 +128,7 @@ export const NUMBERS: readonly FunctionDefinition[] = [
     ),
   ),
   define('TRUNC', 'number[, digits]', 'Truncates to an integer, or to the given number of decimal places.', cut),
-  define('MOD', 'number, by', 'The remainder of a division.', remainder),
+  define('MOD', 'number, divisor', 'The remainder of a division.', remainder),
   define('LOG', 'number', 'The base-10 logarithm.', double(Math.log10)),
   define('PI', '', 'The number π.', () => ({ type: DOUBLE, evaluate: () => Math.PI })),
   ...ANGLES.map(([name, text, compute]) => define(name, 'number', text, double(compute))),

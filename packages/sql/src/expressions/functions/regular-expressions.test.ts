@@ -53,5 +53,7 @@ test('nested repetitions and long texts are matched', () => {
 test('rejects an invalid pattern, and one that could block the process', () => {
   expect(() => matches('a', '(a')).toThrow('"(a" is not a valid regular expression: missing closing )');
   expect(() => matches('a'.repeat(40), '(?=a)(a+)+$')).toThrow('Remove its lookaround');
-  expect(() => matches('a'.repeat(100_000), '(a|b)*a.{999}')).toThrow('too expensive for a text of 100000 characters');
+  expect(() => matches('a'.repeat(100_000), '(a|b)*a.{999}')).toThrow(
+    'too expensive for a string of 100000 characters',
+  );
 });

@@ -44,7 +44,7 @@ function patternFor(text: string, source: string, flags: string): Re2 | RegExp {
   cache.set(id, pattern);
   if (pattern instanceof RegExp) checkBacktracking(text, source);
   else if (pattern.programSize() * text.length > MAX_STEPS) {
-    throw tooExpensive(`for a text of ${text.length} characters. Use a simpler pattern, or LIKE`);
+    throw tooExpensive(`for a string of ${text.length} characters. Use a simpler pattern or LIKE.`);
   }
   return pattern;
 }
@@ -56,13 +56,13 @@ function checkBacktracking(text: string, source: string): void {
   const limit = quantifiers > 1 ? maxCharactersIfSeveral : maxCharacters;
   if (/\)[*+?{]/.test(plain) || quantifiers > maxQuantifiers || text.length > limit) {
     throw tooExpensive(
-      `for a text of ${text.length} characters. Remove its lookaround, back-references or large repetitions`,
+      `for a string of ${text.length} characters. Remove its lookarounds, backreferences or large repetitions.`,
     );
   }
 }
 
 const tooExpensive = (why: string): BarnabasError =>
-  new BarnabasError('POLICY_VIOLATION', `the regular expression is too expensive ${why}`);
+  new BarnabasError('POLICY_VIOLATION', `The regular expression is too expensive ${why}`);
 
 export function matches(text: string, source: string, flags = ''): boolean {
   const pattern = patternFor(text, source, flags);
@@ -82,7 +82,9 @@ export function replacedByPattern(text: string, source: string, by: string, flag
     end = start + match[0].length;
     if (!flags.includes('g')) break;
     if (text.length > BACKTRACKING.maxCharacters && performance.now() > deadlineMs) {
-      throw tooExpensive(`for a text of ${text.length} characters: replacing took more than ${MAX_REPLACE_MS} ms`);
+      throw tooExpensive(
+        `for a string of ${text.length} characters: the replacement took more than ${MAX_REPLACE_MS} ms`,
+      );
     }
   }
   return result + text.slice(end);

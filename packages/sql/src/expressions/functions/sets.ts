@@ -18,7 +18,7 @@ const elements: Make = (given, at) => {
   checkCount(given, 1, 1, at);
   const [{ type, evaluate }] = given as [Compiled];
   if (type.kind !== 'ARRAY' && type.kind !== 'JSON' && type.kind !== 'NULL')
-    throw new SqlError(`this is ${typeText(type)}, and has to be an ARRAY`, at);
+    throw new SqlError(`expected an ARRAY, got ${typeText(type)}`, at);
   return set(type.kind === 'ARRAY' ? type.element : JSON_TYPE, evaluate);
 };
 
@@ -47,7 +47,10 @@ const series: Make = (given, at) => {
     const [start, end] = values.map(Number) as [number, number];
     const count = Math.floor((end - start) / Number(step)) + 1;
     if (Number(step) === 0 || count > MOST_NUMBERS)
-      throw new BarnabasError('POLICY_VIOLATION', `a series has ${MOST_NUMBERS} numbers at most`);
+      throw new BarnabasError(
+        'POLICY_VIOLATION',
+        `A series must have a non-zero step and at most ${MOST_NUMBERS} values`,
+      );
     return Array.from({ length: Math.max(0, count) }, (_, place) => start + place * Number(step));
   });
 };

@@ -120,7 +120,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
   ),
   define(
     'REPLACE',
-    'text, what, by',
+    'text, substring, replacement',
     'Replaces every occurrence of a substring.',
     fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, what: string, by: string) => replaced(text, what, by)),
   ),
@@ -139,13 +139,13 @@ export const TEXTS: readonly FunctionDefinition[] = [
   ),
   define(
     'STARTS_WITH',
-    'text, beginning',
+    'text, prefix',
     'Whether the string starts with the prefix.',
     fixed([VARCHAR, VARCHAR], BOOLEAN, (text: string, start: string) => text.startsWith(start)),
   ),
   define(
     'POSITION',
-    'text, what',
+    'text, substring',
     'The 1-based position of the first occurrence, or 0 if there is none.',
     fixed([VARCHAR, VARCHAR], BIGINT, placeOf),
   ),
@@ -163,8 +163,8 @@ export const TEXTS: readonly FunctionDefinition[] = [
   ),
   define('LTRIM', 'text[, characters]', 'Removes spaces, or the given characters, from the start.', trim(true, false)),
   define('RTRIM', 'text[, characters]', 'Removes spaces, or the given characters, from the end.', trim(false, true)),
-  define('LPAD', 'text, length[, by]', 'Pads on the left, or truncates, to the given length.', pad(true)),
-  define('RPAD', 'text, length[, by]', 'Pads on the right, or truncates, to the given length.', pad(false)),
+  define('LPAD', 'text, length[, fill]', 'Pads on the left, or truncates, to the given length.', pad(true)),
+  define('RPAD', 'text, length[, fill]', 'Pads on the right, or truncates, to the given length.', pad(false)),
   define(
     'RIGHT',
     'text, n',
@@ -185,8 +185,8 @@ export const TEXTS: readonly FunctionDefinition[] = [
   ),
   define(
     'TRANSLATE',
-    'text, characters, others',
-    'Replaces each of the characters with the corresponding one in others, or removes it if there is none.',
+    'text, from, to',
+    'Replaces each character in from with the corresponding character in to, or removes it if there is none.',
     fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, from: string, to: string) => {
       const [characters, others] = [[...from], [...to]];
       const replace = (one: string): string => {
@@ -237,7 +237,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
   ),
   define(
     'REGEXP_REPLACE',
-    'text, pattern, by[, flags]',
+    'text, pattern, replacement[, flags]',
     'Replaces the first match of a regular expression, or every match with the flag g.',
     fixed([VARCHAR, VARCHAR, VARCHAR, VARCHAR], VARCHAR, replacedByPattern, 1),
   ),

@@ -27,7 +27,10 @@ const withUnit =
   (given, at) => {
     const unit = given[0]?.text;
     if (unit !== undefined && !units.includes(unitOf(unit))) {
-      throw new SqlError(`${JSON.stringify(unit)} is no unit here: there are ${units.join(', ')}`, at);
+      throw new SqlError(
+        `unit ${JSON.stringify(unit)} is not supported here; the valid units are ${units.join(', ')}`,
+        at,
+      );
     }
     return make(given, at);
   };
