@@ -48,7 +48,7 @@ test('a consumer group asks for workers while it is behind, and for none once it
   const metadata = { consumerGroup: 'billing', topic: 'orders', lagThreshold: '4' };
   // A first worker must come, or the group never begins.
   expect(await ask(metadata)).toEqual([4, 2, true]);
-  await expect(scaler().isActive(scaled({ consumerGroup: 'billing' }))).rejects.toThrow('name its topic');
+  await expect(scaler().isActive(scaled({ consumerGroup: 'billing' }))).rejects.toThrow('Set topic');
   await fill('orders', 10);
   expect(await ask({ ...metadata, offsetResetPolicy: 'earliest' })).toEqual([4, 8, true]);
   const commit = (offset: number) =>
@@ -91,6 +91,6 @@ test('a share group asks by its depth, before and after its first consumer', asy
 test('what there is not is named', async () => {
   const refused = (metadata: Record<string, string>) => expect(scaler().isActive(scaled(metadata))).rejects;
   await refused({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
-  await refused({ shareGroup: 'nobody' }).toThrow('name its topic');
-  await refused({ consumerGroup: 'g', topics: 'orders' }).toThrow('topics is no key of this trigger');
+  await refused({ shareGroup: 'nobody' }).toThrow('Set topic');
+  await refused({ consumerGroup: 'g', topics: 'orders' }).toThrow('unknown key topics');
 });

@@ -24,8 +24,8 @@ export async function accessPage(_, { signal, reload }) {
       partOr(users, (all) => userTable(all, after)),
     ),
     section(
-      'Access rules',
-      'Add rule',
+      'ACLs',
+      'Add ACL',
       ruleDialog,
       partOr(rules, (all) => ruleTable(all, after)),
     ),
@@ -42,7 +42,7 @@ function userTable(users, after) {
   const remove = (name) =>
     confirmByName({
       ...{ title: 'Delete user', name, action: 'Delete user' },
-      text: 'What the user has open ends within seconds.',
+      text: 'The user’s open connections are closed within seconds.',
       send: () => change('delete-user', { name }),
     });
   return table(
@@ -69,14 +69,14 @@ function userTable(users, after) {
       ],
     ],
     users,
-    'The cluster keeps no users. Those of the nodes’ files are not shown.',
+    'No users are stored in the cluster. Users defined in node configuration files are not shown.',
   );
 }
 
 const passwordDialog = (name) =>
   dialog({
     title: 'Set password',
-    text: 'Makes the user where there is none.',
+    text: 'Creates the user if it does not exist.',
     fields: [
       field('User', 'name', { required: true, value: name, readonly: name !== undefined, autocomplete: 'off' }),
       field('Password', 'password', { type: 'password', required: true, autocomplete: 'new-password' }),
@@ -92,9 +92,9 @@ const passwordDialog = (name) =>
 function ruleTable(rules, after) {
   const remove = ({ allow, ...rule }) =>
     dialog({
-      title: 'Delete rule',
+      title: 'Delete ACL',
       text: `${rule.principal} ${allow ? 'may' : 'may not'} ${rule.operation} ${onText(rule)}.`,
-      action: 'Delete rule',
+      action: 'Delete ACL',
       isDangerous: true,
       send: () => change('delete-rule', { rule }),
     });
@@ -116,7 +116,7 @@ function ruleTable(rules, after) {
       ],
     ],
     rules,
-    'There are no access rules.',
+    'There are no ACLs.',
   );
 }
 
@@ -127,7 +127,7 @@ const same = (words) => words.map((word) => [word, word]);
 
 const ruleDialog = () =>
   dialog({
-    title: 'Add access rule',
+    title: 'Add ACL',
     fields: [
       field('Principal', 'principal', { required: true, value: 'User:', hint: 'User:NAME, or User:* for everyone' }),
       choice('Effect', 'effect', [
@@ -150,11 +150,14 @@ const ruleDialog = () =>
           'ALL',
         ]),
       ),
-      choice('Resource', 'resourceType', same(['TOPIC', 'GROUP', 'TRANSACTIONAL_ID', 'CLUSTER'])),
-      field('Name', 'resourceName', { placeholder: '* for all', hint: 'Left out for the cluster' }),
-      choice('The name is', 'patternType', [
-        ['LITERAL', 'the whole name'],
-        ['PREFIXED', 'the beginning of names'],
+      choice('Resource type', 'resourceType', same(['TOPIC', 'GROUP', 'TRANSACTIONAL_ID', 'CLUSTER'])),
+      field('Resource name', 'resourceName', {
+        placeholder: '* for all',
+        hint: 'Leave empty for the CLUSTER resource type',
+      }),
+      choice('Pattern type', 'patternType', [
+        ['LITERAL', 'literal (exact name)'],
+        ['PREFIXED', 'prefixed (name prefix)'],
       ]),
       field('Host', 'host', { required: true, value: '*' }),
     ],
@@ -167,11 +170,11 @@ const ruleDialog = () =>
   });
 
 const QUOTAS = [
-  ['producer_byte_rate', 'Bytes written a second'],
-  ['consumer_byte_rate', 'Bytes read a second'],
-  ['request_percentage', 'Percent of request time'],
-  ['controller_mutation_rate', 'Partitions changed a second'],
-  ['connection_creation_rate', 'New connections a second (addresses only)'],
+  ['producer_byte_rate', 'Produced bytes per second'],
+  ['consumer_byte_rate', 'Consumed bytes per second'],
+  ['request_percentage', 'Request time (percent)'],
+  ['controller_mutation_rate', 'Partition mutations per second'],
+  ['connection_creation_rate', 'New connections per second (IP addresses only)'],
 ];
 
 const entityText = (entity) =>
@@ -184,7 +187,7 @@ function quotaTable(all, after) {
   const remove = ({ entity, quotas }) =>
     dialog({
       title: 'Delete quotas',
-      text: `Takes all quotas of ${entityText(entity)} away.`,
+      text: `Removes all quotas for ${entityText(entity)}.`,
       action: 'Delete quotas',
       isDangerous: true,
       send: () =>
@@ -192,7 +195,7 @@ function quotaTable(all, after) {
     });
   return table(
     [
-      ['Of', ({ entity }) => entityText(entity), undefined, ({ entity }) => entityText(entity)],
+      ['Entity', ({ entity }) => entityText(entity), undefined, ({ entity }) => entityText(entity)],
       [
         'Quotas',
         ({ quotas }) =>
@@ -224,15 +227,15 @@ function quotaTable(all, after) {
       ],
     ],
     all,
-    'There are no quotas: clients may take what they can.',
+    'There are no quotas. Clients are not throttled.',
   );
 }
 
 function quotaDialog(one) {
   const parts = [
     ['user', 'User'],
-    ['clientId', 'Client id'],
-    ['ip', 'Address'],
+    ['clientId', 'Client ID'],
+    ['ip', 'IP address'],
   ];
   const chosen = parts.map(([name, title]) => {
     const isDefault = element('input', { type: 'checkbox', name: `${name}Default` });
@@ -242,14 +245,16 @@ function quotaDialog(one) {
         'label',
         { class: 'check' },
         isDefault,
-        `Default of all that have none of their own (${title.toLowerCase()})`,
+        `Default for every ${title.replace(/^[A-Z](?=[a-z])/, (letter) => letter.toLowerCase())} without its own quota`,
       ),
     ];
   });
   return dialog({
-    title: one === undefined ? 'Set quota' : `Quotas of ${entityText(one.entity)}`,
+    title: one === undefined ? 'Set quota' : `Quotas for ${entityText(one.entity)}`,
     text:
-      one === undefined ? 'Of a user, a client id, both together, or an address; each broker grants it.' : undefined,
+      one === undefined
+        ? 'A quota applies to a user, a client ID, a combination of both, or an IP address. Each broker enforces it separately.'
+        : undefined,
     fields: [
       one === undefined && chosen,
       QUOTAS.map(([key, title]) =>
@@ -277,7 +282,7 @@ function quotaDialog(one) {
         if (value === '') return one?.quotas[key] === undefined ? [] : [[key, null]];
         return [[key, value]];
       });
-      if (quotas.length === 0) throw new Error('Give at least one quota.');
+      if (quotas.length === 0) throw new Error('Enter at least one quota.');
       return change('set-quotas', { entity, quotas: Object.fromEntries(quotas) });
     },
   });

@@ -50,7 +50,7 @@ export async function activity(signal) {
   await keepFresh(REFRESH_MS, signal, refresh);
   const range = element(
     'div',
-    { class: 'switch', role: 'group', 'aria-label': 'Time shown' },
+    { class: 'switch', role: 'group', 'aria-label': 'Time range' },
     switches.map(([, made]) => made),
   );
   return { range, parts: [charts.element, lists] };
@@ -65,7 +65,7 @@ export function trafficCharts() {
     element: place,
     draw({ now, traffic, sinceMs = 0 }) {
       if (!('value' in traffic)) {
-        place.replaceChildren(notice('info', `There are no charts here: ${traffic.message}`));
+        place.replaceChildren(notice('info', `Charts are unavailable: ${traffic.message}`));
         return;
       }
       const { startMs, intervalMs, recordsIn, recordsOut, bytesIn, bytesOut } = traffic.value;
@@ -78,8 +78,8 @@ export function trafficCharts() {
 }
 
 export const inAndOut = (written, read) => [
-  { name: 'written', kind: 'in', values: written },
-  { name: 'read', kind: 'out', values: read },
+  { name: 'produced', kind: 'in', values: written },
+  { name: 'consumed', kind: 'out', values: read },
 ];
 
 function tile(title, ...content) {
@@ -89,10 +89,10 @@ function tile(title, ...content) {
 /** Why the caller may not see some of them stands where the charts would be. */
 const listsOf = ({ now, traffic, disks, topics, groups, changes }) =>
   [
-    ['Furthest behind', groups, slowest],
+    ['Highest consumer lag', groups, slowest],
     ['Busiest topics', topics, busiest],
     ['Disks', disks, diskList],
-    ['Changed lately', { value: changes }, (shown) => changeList(shown, now)],
+    ['Recent changes', { value: changes }, (shown) => changeList(shown, now)],
   ]
     .filter(([, part]) => 'value' in part || part.message !== traffic.message)
     .map(([title, part, show]) => tile(title, partOr(part, show)));
@@ -100,7 +100,7 @@ const listsOf = ({ now, traffic, disks, topics, groups, changes }) =>
 const soft = (...text) => element('p', { class: 'soft' }, text);
 
 function slowest({ shown, behind, all }) {
-  if (all === 0) return soft('No consumer group has read anything yet.');
+  if (all === 0) return soft('No consumer group has consumed any records yet.');
   if (shown.length === 0)
     return soft(all === 1 ? 'The consumer group is up to date.' : `All ${count(all)} consumer groups are up to date.`);
   const rows = shown.map(({ groupId, lag, lags, verdict }) =>
@@ -115,12 +115,12 @@ function slowest({ shown, behind, all }) {
   const more = behind - shown.length;
   return [
     element('ol', { class: 'rows' }, rows),
-    more > 0 && soft(link(`${many(more, 'more group')} behind`, 'groups')),
+    more > 0 && soft(link(`${many(more, 'more group')} with lag`, 'groups')),
   ];
 }
 
 function busiest(topics) {
-  if (topics.length === 0) return soft('No records have been written or read in the last minutes.');
+  if (topics.length === 0) return soft('No records were produced or consumed in the last few minutes.');
   return element(
     'ol',
     { class: 'rows' },
@@ -138,13 +138,13 @@ function busiest(topics) {
 
 function diskList(disks) {
   const known = disks.filter(({ totalBytes, problem }) => totalBytes !== undefined || problem !== undefined);
-  if (known.length === 0) return soft('No disk has been looked at yet.');
+  if (known.length === 0) return soft('No disk usage has been reported yet.');
   return element(
     'ol',
     { class: 'rows disks' },
     known.map(({ brokerId, directory, usedBytes, totalBytes, growth, problem }) => {
       if (problem !== undefined) {
-        const why = element('span', { class: 'warn', title: problem }, 'does not answer');
+        const why = element('span', { class: 'warn', title: problem }, 'not responding');
         return element('li', {}, element('div', {}, element('span', {}, `Broker ${brokerId}`), why));
       }
       const share = usedBytes / totalBytes;
@@ -161,7 +161,7 @@ function diskList(disks) {
             'span',
             { class: left < 7 * 86_400 ? 'warn' : 'soft' },
             `${bytes(totalBytes - usedBytes)} free`,
-            left < 90 * 86_400 && `, full in ${duration(left * 1_000)} at this pace`,
+            left < 90 * 86_400 && `, full in ${duration(left * 1_000)} at the current rate`,
           ),
         ),
         element('meter', {
@@ -180,7 +180,7 @@ function diskList(disks) {
 function changeList({ shown, sinceMs }, now) {
   if (shown.length === 0)
     return soft(
-      `Nothing since this gateway started${sinceMs === undefined ? '' : `, ${duration(now - sinceMs)} ago`}.`,
+      `No changes since this gateway started${sinceMs === undefined ? '' : `, ${duration(now - sinceMs)} ago`}.`,
     );
   return element(
     'ol',

@@ -60,7 +60,7 @@ export function timeChart(title, say) {
       ),
       // Beside the last time, where there is room.
       svg('text', { x: width, y: HEIGHT - 5, 'text-anchor': 'end' }, isFree(width) && zone()),
-      values.length === 0 && svg('text', { x: width / 2, y: HEIGHT / 2, 'text-anchor': 'middle' }, 'No figures yet'),
+      values.length === 0 && svg('text', { x: width / 2, y: HEIGHT / 2, 'text-anchor': 'middle' }, 'No data yet'),
       cursor,
     );
     legend.replaceChildren(
@@ -177,7 +177,7 @@ const fill = (place, ...children) => place.replaceChildren(...children.filter((c
 function hereOf(at) {
   const here = new Date(at);
   if (isLocalTime() || here.getTimezoneOffset() === 0) return '';
-  return `, ${here.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' })} here`;
+  return `, ${here.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' })} local time`;
 }
 
 /** A small line without axes, beside a name. */

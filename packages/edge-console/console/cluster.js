@@ -18,11 +18,11 @@ export async function overviewPage(_, { signal, reload }) {
     element('h2', {}, 'Brokers'),
     table(
       [
-        ['Id', ({ id }) => link(String(id), 'broker', id), 'number', ({ id }) => id],
+        ['ID', ({ id }) => link(String(id), 'broker', id), 'number', ({ id }) => id],
         ['Address', ({ address }) => address, 'data line'],
         ['Rack', ({ rack }) => rack, 'wide'],
         ['State', brokerState],
-        ['Leads', ({ leads }) => count(leads), 'number', ({ leads }) => leads],
+        ['Leaders', ({ leads }) => count(leads), 'number', ({ leads }) => leads],
         ['Replicas', ({ replicas }) => count(replicas), 'number wide', ({ replicas }) => replicas],
         ['Out of sync', ({ outOfSync }) => count(outOfSync), 'number', ({ outOfSync }) => outOfSync],
       ],
@@ -32,9 +32,9 @@ export async function overviewPage(_, { signal, reload }) {
     element(
       'p',
       { class: 'soft' },
-      link('Settings of all brokers', 'broker', 'all'),
+      link('Cluster-wide broker configuration', 'broker', 'all'),
       notPreferred > 0 && [
-        ` · ${count(notPreferred)} partitions are led by another than their preferred leader. `,
+        ` · ${count(notPreferred)} ${notPreferred === 1 ? 'partition is not led by its' : 'partitions are not led by their'} preferred leader. `,
         button('Elect preferred leaders', async (event) => {
           event.target.disabled = true;
           await change('elect-leaders', {}).then(reload, (error) =>
@@ -47,10 +47,10 @@ export async function overviewPage(_, { signal, reload }) {
     partOr(quorum, ({ leaderId, voters, observers }) =>
       table(
         [
-          ['Id', ({ id }) => String(id), 'number'],
+          ['ID', ({ id }) => String(id), 'number'],
           ['Address', ({ address }) => address, 'data line'],
           ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
-          ['Entries behind', ({ lag }) => count(lag), 'number'],
+          ['Lag (entries)', ({ lag }) => count(lag), 'number'],
         ],
         [...voters.map((one) => ({ ...one, votes: true })), ...observers],
       ),
@@ -63,7 +63,7 @@ function firstSteps() {
     'section',
     { class: 'tile first-steps' },
     element('h2', {}, 'There are no topics yet'),
-    element('p', {}, link('Create one', 'topics'), ', or write and read the first records in a terminal:'),
+    element('p', {}, link('Create a topic', 'topics'), ', or produce and consume your first records in a terminal:'),
     element(
       'pre',
       {},
@@ -95,24 +95,26 @@ function verdict(state, { topics, ownPartitions }) {
 }
 
 function judgement({ offline, underReplicated, silent, leaderless, seesAll, brokers }) {
-  if (brokers === 0) return notice('bad', 'No broker has registered: nothing can be written or read.');
-  if (leaderless) return notice('bad', 'The controllers have no leader: topics and leaders cannot change.');
+  if (brokers === 0) return notice('bad', 'No broker has registered. Records cannot be produced or consumed.');
+  if (leaderless)
+    return notice('bad', 'The controller quorum has no leader. Topics and partition leaders cannot change.');
   if (offline > 0)
     return notice(
       'bad',
-      `${count(offline)} partitions are offline: start the brokers of their replicas, or look at their disks.`,
+      `${count(offline)} ${offline === 1 ? 'partition is' : 'partitions are'} offline. Start the brokers that host the replicas, or check their disks.`,
     );
-  const behind = `${many(underReplicated, 'partition')} ${underReplicated === 1 ? 'has' : 'have'}`;
+  const behind = `${many(underReplicated, 'partition')} ${underReplicated === 1 ? 'is' : 'are'}`;
   if (silent.length > 0) {
-    const who = silent.length === 1 ? `Broker ${silent[0]} does` : `Brokers ${silent.join(', ')} do`;
-    const what = underReplicated > 0 ? `, and ${behind} fewer replicas in sync meanwhile` : '';
+    const who = silent.length === 1 ? `Broker ${silent[0]} is` : `Brokers ${silent.join(', ')} are`;
+    const what = underReplicated > 0 ? `, and ${behind} under-replicated` : '';
     return notice(
       'warn',
-      `${who} not answer${what}: start ${silent.length === 1 ? 'it' : 'them'} again, or look at the logs.`,
+      `${who} not responding${what}. Restart ${silent.length === 1 ? 'it' : 'them'} or check the logs.`,
     );
   }
-  if (underReplicated > 0) return notice('warn', `${behind} replicas that are not in sync.`);
-  if (!seesAll) return notice('good', 'Healthy, as far as you may see the cluster.');
+  if (underReplicated > 0) return notice('warn', `${behind} under-replicated.`);
+  if (!seesAll)
+    return notice('good', 'Healthy: no problems in the part of the cluster that you are authorized to see.');
   return notice('good', 'Healthy: every partition has a leader, and all replicas are in sync.');
 }
 
@@ -127,7 +129,7 @@ export async function brokerPage([id], { signal, reload }) {
   const entries = isAll ? await ask('all-brokers', {}, signal) : await ask('broker', { id }, signal);
   const save = (changes) => change('broker-configs', { name: isAll ? '' : id, ...changes }).then(reload);
   return [
-    heading(isAll ? 'Settings of all brokers' : `Broker ${id}`, { within: link('Cluster', '') }),
+    heading(isAll ? 'Cluster-wide broker configuration' : `Broker ${id}`, { within: link('Cluster', '') }),
     configTable(entries, save),
   ];
 }

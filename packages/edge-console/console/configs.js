@@ -6,7 +6,7 @@ const SOURCES = {
   DYNAMIC_TOPIC_CONFIG: 'this topic',
   DYNAMIC_BROKER_CONFIG: 'this broker',
   DYNAMIC_DEFAULT_BROKER_CONFIG: 'all brokers',
-  STATIC_BROKER_CONFIG: 'the node’s file',
+  STATIC_BROKER_CONFIG: 'configuration file',
 };
 const DYNAMIC = new Set(['DYNAMIC_TOPIC_CONFIG', 'DYNAMIC_BROKER_CONFIG', 'DYNAMIC_DEFAULT_BROKER_CONFIG']);
 
@@ -26,7 +26,7 @@ export function configTable(entries, save) {
             : [human, element('span', { class: 'soft' }, ` (${value})`)],
       'data',
     ],
-    ['Set for', (entry) => (isSet(entry) ? badge('info', SOURCES[entry.source] ?? entry.source) : 'default')],
+    ['Source', (entry) => (isSet(entry) ? badge('info', SOURCES[entry.source] ?? entry.source) : 'default')],
     ['', (entry) => !entry.readOnly && button('Edit', () => edit(entry, save), 'small')],
   ];
   const all = element('input', { type: 'checkbox' });
@@ -35,11 +35,11 @@ export function configTable(entries, save) {
     const shown = all.checked || rows.length < sorted.length ? rows : rows.filter(isSet);
     const empty =
       sorted.some(isSet) || rows.length < sorted.length
-        ? 'No setting has this name.'
-        : 'All settings have their defaults.';
+        ? 'No configuration key matches the filter.'
+        : 'All keys have their default values.';
     return table(columns, shown, empty);
   };
-  return filtered(sorted, ({ key }) => key, show, element('label', { class: 'check' }, all, 'Defaults too'));
+  return filtered(sorted, ({ key }) => key, show, element('label', { class: 'check' }, all, 'Show defaults'));
 }
 
 function unitHint(key) {
@@ -57,7 +57,7 @@ function edit({ key, value, sensitive, source, documentation }, save) {
     element(
       'p',
       {},
-      button('Back to the default', () => void reset()),
+      button('Reset to default', () => void reset()),
     );
   return dialog({
     title: key,

@@ -27,7 +27,7 @@ export async function connectPage(_, { signal, reload }) {
     ['State', ({ status }) => connectorBadge(status), undefined, ({ status }) => status.connector.state],
     ['Tasks', ({ status }) => count(status.tasks.length), 'number', ({ status }) => status.tasks.length],
     [
-      'Failed',
+      'Failed tasks',
       ({ status }) => (failed(status) > 0 ? badge('bad', count(failed(status))) : '0'),
       'number',
       ({ status }) => failed(status),
@@ -39,7 +39,7 @@ export async function connectPage(_, { signal, reload }) {
       rows,
       ({ name }) => name,
       (found) =>
-        table(columns, found, rows.length === 0 ? 'There are no connectors yet.' : 'No connector has this name.'),
+        table(columns, found, rows.length === 0 ? 'There are no connectors yet.' : 'No connector matches the filter.'),
     ),
   ];
 }
@@ -53,7 +53,7 @@ export async function connectorPage([name], { signal, reload }) {
   const remove = async () => {
     const done = await confirmByName({
       ...{ title: 'Delete connector', name, action: 'Delete' },
-      text: 'Stops the connector and forgets it. What it has moved stays.',
+      text: 'Stops the connector and deletes its configuration. Data that it has already copied is not deleted.',
       send: () => change('change-connector', { name, action: 'delete' }),
     });
     if (done !== undefined) location.hash = '#/connect';
@@ -75,7 +75,7 @@ export async function connectorPage([name], { signal, reload }) {
       ],
     }),
     problem,
-    element('p', {}, connectorBadge(status), ` ${info.type}, on ${status.connector.worker_id}`),
+    element('p', {}, connectorBadge(status), ` ${info.type} connector on worker ${status.connector.worker_id}`),
     element('h2', {}, 'Tasks'),
     table(
       [
@@ -85,18 +85,18 @@ export async function connectorPage([name], { signal, reload }) {
         ['', ({ id }) => button('Restart', () => void act('restart-task', { name, task: id }), 'small')],
       ],
       status.tasks,
-      'The connector has no tasks now.',
+      'The connector has no tasks.',
     ),
-    status.connector.trace && [element('h3', {}, 'Error of the connector'), element('pre', {}, status.connector.trace)],
+    status.connector.trace && [element('h3', {}, 'Connector error'), element('pre', {}, status.connector.trace)],
     traces.map((task) => [
-      element('h3', {}, isWaiting(task) ? `Task ${task.id} is waiting` : `Error of task ${task.id}`),
+      element('h3', {}, isWaiting(task) ? `Task ${task.id} is waiting` : `Task ${task.id} error`),
       element('pre', {}, task.trace),
     ]),
     element('h2', {}, 'Topics'),
     table(
       [['Topic', (topic) => link(topic, 'topic', topic)]],
       Object.values(topics)[0]?.topics ?? [],
-      'It has used no topic yet.',
+      'The connector has not used any topics yet.',
     ),
     element('h2', {}, 'Configuration'),
     table(
@@ -121,7 +121,7 @@ function configDialog({ title, name, config = {}, plugins = [] }) {
       area('Configuration', 'config', {
         value: JSON.stringify(shown, null, 2),
         rows: 12,
-        hint: 'JSON: {"KEY": "VALUE"}. Passwords that are hidden stay as they are.',
+        hint: 'A JSON object: {"KEY": "VALUE"}. Masked passwords keep their current values.',
       }),
     ],
     action: 'Save',

@@ -82,14 +82,14 @@ async function show() {
     const [, title = 'Console'] = NAVIGATION.find(([to, , more]) => to === name || more.includes(name)) ?? [];
     document.title = `${rest[0] ?? title} – Barnabas`;
     mark(name);
-    if (page === undefined) throw new Error(`There is no page ${name}.`);
+    if (page === undefined) throw new Error(`Page ${name} does not exist.`);
     const context = { signal: shown.signal, query: new URLSearchParams(query), reload: show };
     const made = await page(rest, context);
     if (!shown.signal.aborted) fill(...made.flat(Infinity).filter(Boolean));
   } catch (error) {
     if (shown.signal.aborted) return;
     if (error instanceof SignInNeeded) fill(signInForm(error.message));
-    else fill(heading('That did not work'), notice('bad', error.message), button('Try again', show));
+    else fill(heading('Failed to load the page'), notice('bad', error.message), button('Try again', show));
   }
 }
 

@@ -56,7 +56,7 @@ export function confirmByName({ title, text, name, action, send }) {
     isDangerous: true,
     fields: [field(`Type ${name} to confirm`, 'typed', { required: true, autocomplete: 'off', spellcheck: 'false' })],
     send: ({ typed }) => {
-      if (typed !== name) throw new Error('That is another name.');
+      if (typed !== name) throw new Error('The name does not match.');
       return send();
     },
   });
@@ -101,7 +101,7 @@ export function pairsOf(text) {
   return Object.fromEntries(
     lines.map((line) => {
       const at = line.indexOf('=');
-      if (at < 1) throw new Error(`Write KEY=VALUE, not ${line}`);
+      if (at < 1) throw new Error(`Expected KEY=VALUE, got: ${line}`);
       return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
     }),
   );

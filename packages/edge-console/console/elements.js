@@ -69,7 +69,7 @@ const ROWS = 200;
  * Columns are `[title, cell of a row, kind, value to sort by]`; kinds are `number` and `data`. Long tables show their
  * first rows, and the rest when asked to. `onSort` receives the rows in their new order.
  */
-export function table(columns, rows, empty = 'There are none.', onSort = () => {}) {
+export function table(columns, rows, empty = 'Nothing to show.', onSort = () => {}) {
   if (rows.length === 0) return element('p', { class: 'empty' }, empty);
   const body = element('tbody');
   const place = element('div', { class: 'panel' });

@@ -43,11 +43,11 @@ async function send(address, { headers, ...options }) {
     response = await fetch(address, { ...options, headers: { ...own, ...headers } });
   } catch (error) {
     if (error.name === 'AbortError') throw error;
-    throw new Error('The gateway does not answer. Is it running?');
+    throw new Error('Cannot reach the gateway. Check that it is running.');
   }
   if (response.ok) return response;
   const answer = await response.json().catch(() => ({}));
-  const message = answer.message ?? `the gateway answered ${response.status}`;
+  const message = answer.message ?? `The gateway returned HTTP status ${response.status}`;
   if (response.status === 401) throw new SignInNeeded(credentials === undefined ? '' : message);
   throw new Error(message);
 }

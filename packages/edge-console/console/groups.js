@@ -16,7 +16,7 @@ export async function groupsPage(_, { signal }) {
     ['Group', ({ groupId }) => link(groupId, 'group', groupId), undefined, ({ groupId }) => groupId],
     ['State', ({ state }) => groupState(state), undefined, ({ state }) => state],
     ['Members', ({ members }) => count(members), 'number', ({ members }) => members],
-    ['Records behind', ({ lag }) => (lag === undefined ? '…' : count(lag)), 'number', ({ lag }) => lag],
+    ['Lag (records)', ({ lag }) => (lag === undefined ? '…' : count(lag)), 'number', ({ lag }) => lag],
     ['', ({ verdict }) => verdict && element('span', { class: verdict.kind }, verdict.text)],
     ['Coordinator', ({ coordinatorId }) => String(coordinatorId), 'number wide'],
     ['Assigned by', ({ protocolType }) => (protocolType ? `members (${protocolType})` : 'coordinator'), 'wide'],
@@ -28,7 +28,11 @@ export async function groupsPage(_, { signal }) {
         groups,
         ({ groupId }) => groupId,
         (rows) =>
-          table(columns, rows, groups.length === 0 ? 'No group has read anything yet.' : 'No group has this name.'),
+          table(
+            columns,
+            rows,
+            groups.length === 0 ? 'There are no consumer groups yet.' : 'No group matches the filter.',
+          ),
       ),
     );
   fill();
@@ -54,7 +58,7 @@ const groupState = (state) => badge(state === 'Stable' ? 'good' : state === 'Emp
 export async function groupPage([groupId], { signal, reload }) {
   const place = element('div');
   const why = element('div', { class: 'why' });
-  const behind = timeChart('Records behind', count);
+  const behind = timeChart('Lag (records)', count);
   const pace = timeChart('Records', perSecond);
   const charts = element('div', { class: 'tiles charts' }, behind.element, pace.element);
   const draw = ({ now, history }) => {
@@ -63,7 +67,7 @@ export async function groupPage([groupId], { signal, reload }) {
     const { lags, written, read, startMs, ...more } = history.value;
     // Brokers look at groups when an interval begins.
     const range = { ...more, startMs: startMs - more.intervalMs };
-    behind.draw({ ...range, now, lines: [{ name: 'now', kind: 'out', values: lags }] });
+    behind.draw({ ...range, now, lines: [{ name: 'lag', kind: 'out', values: lags }] });
     pace.draw({ ...range, now, lines: inAndOut(written, read) });
   };
   const refresh = async () => {
@@ -85,7 +89,7 @@ export async function groupPage([groupId], { signal, reload }) {
   const deleteGroup = async () => {
     const changed = await confirmByName({
       ...{ title: 'Delete group', name: groupId, action: 'Delete group' },
-      text: 'Forgets the group and its offsets. Consumers that come back begin where auto.offset.reset says.',
+      text: 'Deletes the group and its committed offsets. Consumers that rejoin start at the position set by auto.offset.reset.',
       send: () => change('delete-group', { group: groupId }),
     });
     if (changed !== undefined) location.hash = '#/groups';
@@ -104,7 +108,7 @@ function groupParts({ groupId, state, assignor, members, partitions, lag, coordi
     const own = partitions.filter((one) => one.topic === topic).map(({ partition }) => ({ topic, partition }));
     const changed = await confirmByName({
       ...{ title: 'Delete offsets', name: topic, action: 'Delete offsets' },
-      text: `Group ${groupId} forgets how far it has read ${topic}.`,
+      text: `Deletes the offsets that group ${groupId} has committed for topic ${topic}.`,
       send: () => change('delete-offsets', { group: groupId, partitions: own }),
     });
     if (changed !== undefined) void reload();
@@ -113,8 +117,8 @@ function groupParts({ groupId, state, assignor, members, partitions, lag, coordi
     cards(
       ['State', groupState(state)],
       ['Members', count(members.length)],
-      ['Records behind', count(lag), lag > 0 ? 'warn' : undefined],
-      ['Time behind', duration(oldest) || '?'],
+      ['Lag (records)', count(lag), lag > 0 ? 'warn' : undefined],
+      ['Lag (time)', duration(oldest) || '?'],
       ['Coordinator', `broker ${coordinatorId}`],
       assignor && ['Assignor', assignor],
     ),
@@ -129,18 +133,18 @@ function groupParts({ groupId, state, assignor, members, partitions, lag, coordi
           'number wide',
         ],
         ['End offset', ({ logEndOffset }) => count(logEndOffset), 'number wide'],
-        ['Behind', (one) => count(one.lag), 'number', (one) => one.lag],
-        ['Time', ({ lagMs }) => duration(lagMs), 'number', ({ lagMs }) => lagMs],
+        ['Lag (records)', (one) => count(one.lag), 'number', (one) => one.lag],
+        ['Lag (time)', ({ lagMs }) => duration(lagMs), 'number', ({ lagMs }) => lagMs],
         ['Member', ({ clientId, memberId, error }) => error ?? (clientId || memberId), 'wide'],
       ],
       partitions,
-      'The group has committed nothing.',
+      'The group has no committed offsets.',
     ),
     topics.length > 0 &&
       element(
         'p',
         { class: 'soft' },
-        'Delete offsets of: ',
+        'Delete offsets for: ',
         topics.map((topic) => button(topic, () => void forget(topic), 'small')),
       ),
     element('h2', {}, 'Members'),
@@ -156,28 +160,28 @@ function groupParts({ groupId, state, assignor, members, partitions, lag, coordi
         ],
       ],
       members,
-      'The group has no members now.',
+      'The group has no active members.',
     ),
   ].filter(Boolean);
 }
 
 const TARGETS = [
-  ['earliest', 'the oldest record'],
-  ['latest', 'the end: only new records'],
-  ['time', 'the first record at or after a time'],
-  ['offset', 'an offset'],
-  ['shift', 'so many records further (or back: -10)'],
+  ['earliest', 'earliest: the oldest record'],
+  ['latest', 'latest: only new records'],
+  ['time', 'time: the first record at or after a time'],
+  ['offset', 'offset: a specific offset'],
+  ['shift', 'shift: by a number of records (negative to go back)'],
 ];
 
 /** Shows where offsets go before they do. */
 async function resetDialog(group) {
   const given = await dialog({
     title: 'Reset offsets',
-    text: 'Stop all members first: they would commit over it.',
+    text: 'Stop all members first, or their commits would overwrite the new offsets.',
     fields: [
-      field('Topic', 'topic', { placeholder: 'all that the group has read' }),
+      field('Topic', 'topic', { placeholder: 'all topics with committed offsets' }),
       field('Partition', 'partition', { type: 'number', min: 0, placeholder: 'all' }),
-      choice('Go on at', 'to', TARGETS),
+      choice('Reset to', 'to', TARGETS),
       field(`Time (${zone()})`, 'time', { placeholder: TIME_EXAMPLES }),
       field('Offset or number of records', 'number', { type: 'number' }),
     ],
@@ -193,8 +197,8 @@ async function resetDialog(group) {
   if (given === undefined) return false;
   const columns = [
     ['Partition', ({ topic, partition }) => `${topic}-${partition}`],
-    ['Committed', ({ committed }) => (committed === undefined ? 'none' : count(committed)), 'number'],
-    ['New', ({ offset }) => count(offset), 'number'],
+    ['Current offset', ({ committed }) => (committed === undefined ? 'none' : count(committed)), 'number'],
+    ['New offset', ({ offset }) => count(offset), 'number'],
   ];
   const done = await dialog({
     title: `Reset offsets of ${group}`,
@@ -205,7 +209,7 @@ async function resetDialog(group) {
     action: 'Reset offsets',
     isDangerous: true,
     send: ({ typed }) => {
-      if (typed !== group) throw new Error('That is another name.');
+      if (typed !== group) throw new Error('The name does not match.');
       return change('reset-offsets', { ...given.asked, execute: true });
     },
   });
@@ -214,10 +218,10 @@ async function resetDialog(group) {
 
 function targetOf(to, time, number) {
   if (to === 'time') {
-    if (time === '') throw new Error('Choose a time.');
+    if (time === '') throw new Error('Enter a time.');
     return { to, timestamp: typedTime(time) };
   }
   if (to !== 'offset' && to !== 'shift') return { to };
-  if (number === '') throw new Error('Give a number.');
+  if (number === '') throw new Error('Enter an offset or a number of records.');
   return to === 'offset' ? { to, offset: Number(number) } : { to, by: Number(number) };
 }

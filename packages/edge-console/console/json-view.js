@@ -51,7 +51,7 @@ function foldButton(bracket, content) {
     content.hidden = !content.hidden;
     made.setAttribute('aria-expanded', String(!content.hidden));
   };
-  const label = bracket === '{' ? 'Fold object' : 'Fold array';
+  const label = bracket === '{' ? 'Collapse object' : 'Collapse array';
   const attributes = { type: 'button', class: 'fold', 'aria-expanded': 'true', 'aria-label': label, click: toggle };
   const made = element('button', attributes, bracket);
   return made;

@@ -21,7 +21,7 @@ export async function messagesPage([topic], { signal, query }) {
   const status = element('div', { class: 'status', role: 'status' });
   const stop = button('Stop', () => running?.abort());
   const live = button('Live', () => follow());
-  const more = button('More', () => read(next));
+  const more = button('Load more', () => read(next));
   const form = searchForm(partitions.length, query, [element('button', { class: 'main' }, 'Search'), stop, live]);
   const columnsOf = (text) => text?.split(',').map(decodeURIComponent);
   let columns = columnsOf(query.get('columns') ?? undefined);
@@ -114,12 +114,13 @@ export async function messagesPage([topic], { signal, query }) {
         }
       }
       more.hidden = Object.keys(next).length === 0;
-      status.replaceChildren(said(), more.hidden ? ' That is all.' : '');
+      status.replaceChildren(said(), more.hidden ? ' Search complete.' : '');
       if (missingFields.length > 0) {
-        status.append(notice('warn', `No record that was read has the field ${missingFields.join(' or ')}.`));
+        status.append(notice('warn', `None of the scanned records has the field ${missingFields.join(' or ')}.`));
       }
       empty.hidden = records.records.length > 0;
-      empty.textContent = progress.total === 0 ? 'There are no records here.' : 'No record matches.';
+      empty.textContent =
+        progress.total === 0 ? 'There are no records in this range.' : 'No records match the filters.';
     });
 
   /** Shows what is written from now on, until it is stopped. */
@@ -142,7 +143,7 @@ export async function messagesPage([topic], { signal, query }) {
   const save = (kind) => () => void exportRecords(topic, records.records, records.fields, kind, status);
   const copyLink = async () => {
     await copy(location.href);
-    status.replaceChildren('The link to this view is copied: filters and columns are in it.');
+    status.replaceChildren('Copied a link to this view, including its filters and columns.');
   };
   // The newest are shown at once; or what the address asks for.
   form.dispatchEvent(new SubmitEvent('submit', { cancelable: true }));
@@ -206,12 +207,12 @@ function searchForm(partitions, query, actions) {
       element(
         'div',
         { class: 'fields' },
-        input('Key is', 'key', 'search', { placeholder: 'the whole key' }),
+        input('Key equals', 'key', 'search', { placeholder: 'exact key' }),
         choice('Partition', 'partition', [['', 'all'], ...every], given('partition')),
         input('From offset', 'offset', 'number', { min: 0 }),
         timeInput(`From time (${zone()})`, 'since'),
         timeInput('Until', 'until'),
-        choice('Records', 'limit', limits, given('limit')),
+        choice('Records per page', 'limit', limits, given('limit')),
       ),
     ),
   );

@@ -11,7 +11,7 @@ export async function mirrorsPage(_, { signal, reload }) {
   const promote = async (name, own) => {
     const done = await confirmByName({
       ...{ title: 'Promote', name: own ?? name, action: 'Promote' },
-      text: `${own === undefined ? 'All topics of the link stop' : 'The topic stops'} following and takes records of producers here. What the source has and has not sent yet is not here.`,
+      text: `${own === undefined ? 'All topics of the link will stop' : 'The topic will stop'} mirroring and will accept writes from producers on this cluster. Records that have not yet been replicated from the source will be missing.`,
       send: () => change('mirrors', { link: name, topics: own === undefined ? [] : [own], action: 'promote' }),
     });
     if (done !== undefined) void reload();
@@ -24,7 +24,7 @@ export async function mirrorsPage(_, { signal, reload }) {
       [
         ['Link', ({ name }) => name, undefined, ({ name }) => name],
         ['Source', ({ source }) => source, 'data'],
-        ['Source cluster', ({ sourceClusterId }) => sourceClusterId || 'has not answered', 'data'],
+        ['Source cluster', ({ sourceClusterId }) => sourceClusterId || 'no response yet', 'data'],
         [
           'Problems',
           ({ problems }) => (problems.length === 0 ? badge('good', 'none') : notice('bad', problems.join('; '))),
@@ -32,7 +32,7 @@ export async function mirrorsPage(_, { signal, reload }) {
         ['', ({ name }) => isFollowing(name) && button('Promote all', () => void promote(name), 'small')],
       ],
       links,
-      'No other cluster is mirrored. "barnabas mirrors create" makes a link.',
+      'There are no mirror links. Create one with "barnabas mirrors create".',
     ),
     element('h2', {}, 'Topics'),
     table(
@@ -40,9 +40,9 @@ export async function mirrorsPage(_, { signal, reload }) {
         ['Topic', ({ topic }) => link(topic, 'topic', topic), undefined, ({ topic }) => topic],
         ['Link', (one) => one.link],
         ['State', ({ state }) => badge(state === 'mirroring' ? 'good' : state === 'paused' ? 'warn' : 'info', state)],
-        ['Records behind', ({ lag, state }) => (state === 'promoted' ? '' : count(lag)), 'number', ({ lag }) => lag],
+        ['Lag (records)', ({ lag, state }) => (state === 'promoted' ? '' : count(lag)), 'number', ({ lag }) => lag],
         [
-          'Time behind',
+          'Lag (time)',
           ({ lagMs, state }) => (state === 'promoted' ? '' : duration(lagMs)),
           'number',
           ({ lagMs }) => lagMs,

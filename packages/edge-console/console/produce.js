@@ -16,11 +16,11 @@ export function produceDialog(topic, partitions, record) {
     title: `Produce to ${topic}`,
     fields: [
       choice('Partition', 'partition', [['', 'by key'], ...each]),
-      choice('Key is', 'keyForm', FORMS, record === undefined ? 'text' : formOf(record.key)),
+      choice('Key format', 'keyForm', FORMS, record === undefined ? 'text' : formOf(record.key)),
       field('Key', 'key', { value: textOf(record?.key), autocomplete: 'off', spellcheck: 'false' }),
-      choice('Value is', 'valueForm', FORMS, record === undefined ? 'text' : formOf(record.value)),
+      choice('Value format', 'valueForm', FORMS, record === undefined ? 'text' : formOf(record.value)),
       area('Value', 'value', { value: textOf(record?.value), rows: 8 }),
-      area('Headers', 'headers', { value: headers.join('\n'), rows: 2, hint: 'NAME=VALUE, one a line' }),
+      area('Headers', 'headers', { value: headers.join('\n'), rows: 2, hint: 'One NAME=VALUE per line' }),
     ],
     action: 'Produce',
     send: async (given) => {
@@ -50,7 +50,7 @@ function headersOf(text) {
   const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
   return lines.map((line) => {
     const at = line.indexOf('=');
-    if (at < 1) throw new Error(`Write a header as NAME=VALUE, not ${line}`);
+    if (at < 1) throw new Error(`Expected a header as NAME=VALUE, got: ${line}`);
     return { name: line.slice(0, at), value: { text: line.slice(at + 1) } };
   });
 }

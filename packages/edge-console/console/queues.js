@@ -8,12 +8,12 @@ export async function queuesPage(_, { signal }) {
   const columns = [
     ['Share group', ({ groupId }) => link(groupId, 'queue', groupId), undefined, ({ groupId }) => groupId],
     ['Consumers', ({ consumers }) => count(consumers), 'number', ({ consumers }) => consumers],
-    ['Records left', ({ depth }) => count(depth), 'number', ({ depth }) => depth],
+    ['Queue depth', ({ depth }) => count(depth), 'number', ({ depth }) => depth],
     ['In flight', ({ inFlight }) => count(inFlight), 'number', ({ inFlight }) => inFlight],
-    ['Dead letters go to', ({ deadLetterTopic }) => deadLetterTopic && link(deadLetterTopic, 'topic', deadLetterTopic)],
+    ['Dead letter topic', ({ deadLetterTopic }) => deadLetterTopic && link(deadLetterTopic, 'topic', deadLetterTopic)],
   ];
   const show = (rows) =>
-    table(columns, rows, queues.length === 0 ? 'Nothing is consumed as a queue yet.' : 'No share group has this name.');
+    table(columns, rows, queues.length === 0 ? 'There are no share groups yet.' : 'No share group matches the filter.');
   return [heading('Queues'), filtered(queues, ({ groupId }) => groupId, show)];
 }
 
@@ -26,20 +26,20 @@ export async function queuePage([groupId], { signal, reload }) {
   return [
     heading(groupId, { within: link('Queues', 'queues'), actions: queueActions(queue, reload) }),
     cards(
-      ['Records left', count(sum('depth'))],
+      ['Queue depth', count(sum('depth'))],
       ['In flight', count(sum('inFlight'))],
       ['Waiting', count(sum('waiting'))],
-      ['Oldest', Number.isFinite(oldest) ? duration(Date.now() - oldest) : 'none'],
+      ['Age of oldest record', Number.isFinite(oldest) ? duration(Date.now() - oldest) : 'none'],
       ['Consumers', count(members.length)],
       letters !== undefined && ['Dead letters', count(letters), letters > 0 ? 'warn' : undefined],
     ),
     element(
       'p',
       {},
-      `A record is delivered at most ${many(queue.deliveryCountLimit, 'time')}, and is then `,
+      `A record is delivered at most ${many(queue.deliveryCountLimit, 'time')} and is then `,
       deadLetterTopic === ''
-        ? 'dropped: the group has no dead letter topic.'
-        : ['a dead letter in ', link(deadLetterTopic, 'messages', deadLetterTopic), '.'],
+        ? 'dropped, because the group has no dead letter topic.'
+        : ['moved to the dead letter topic ', link(deadLetterTopic, 'messages', deadLetterTopic), '.'],
     ),
     deadLetters !== undefined && 'error' in deadLetters && notice('warn', deadLetters.message),
     element('h2', {}, 'Partitions'),
@@ -47,8 +47,8 @@ export async function queuePage([groupId], { signal, reload }) {
       [
         ['Topic', ({ topic }) => link(topic, 'topic', topic)],
         ['Partition', ({ partition }) => String(partition), 'number'],
-        ['Done before', ({ startOffset }) => count(startOffset), 'number'],
-        ['Records left', ({ depth }) => count(depth), 'number'],
+        ['Start offset', ({ startOffset }) => count(startOffset), 'number'],
+        ['Queue depth', ({ depth }) => count(depth), 'number'],
         ['In flight', ({ inFlight }) => count(inFlight), 'number'],
         ['Waiting', ({ waiting }) => count(waiting), 'number'],
       ],
@@ -62,7 +62,7 @@ export async function queuePage([groupId], { signal, reload }) {
         ['In flight', ({ inFlight }) => count(inFlight), 'number'],
       ],
       members,
-      'Nothing consumes it now.',
+      'The share group has no active consumers.',
     ),
   ];
 }
@@ -71,29 +71,29 @@ function queueActions({ groupId, deadLetterTopic }, reload) {
   const redrive = async () => {
     const done = await dialog({
       title: 'Redrive dead letters',
-      text: 'Sends the dead letters of this group back to the topics that they came from. Every group of those topics gets them.',
+      text: 'Sends this group’s dead letters back to their original topics. Every group that consumes those topics receives them.',
       action: 'Redrive',
       send: () => change('redrive', { group: groupId }),
     });
     if (done === undefined) return;
     await reload();
-    document.querySelector('.heading')?.after(notice('good', `Sent back: ${many(done.sent, 'record')}.`));
+    document.querySelector('.heading')?.after(notice('good', `Sent ${many(done.sent, 'record')} back.`));
   };
   const reset = async () => {
     const done = await dialog({
       title: 'Reset queue',
       text: 'Stop all consumers first.',
       fields: [
-        choice('Go on at', 'to', [
-          ['latest', 'the end: all records are done with'],
-          ['earliest', 'the oldest record: all are delivered again'],
+        choice('Reset to', 'to', [
+          ['latest', 'latest: skip all existing records'],
+          ['earliest', 'earliest: redeliver all records'],
         ]),
         field(`Type ${groupId} to confirm`, 'typed', { required: true, autocomplete: 'off' }),
       ],
       action: 'Reset',
       isDangerous: true,
       send: ({ to, typed }) => {
-        if (typed !== groupId) throw new Error('That is another name.');
+        if (typed !== groupId) throw new Error('The name does not match.');
         return change('reset-queue', { group: groupId, to });
       },
     });
@@ -102,7 +102,7 @@ function queueActions({ groupId, deadLetterTopic }, reload) {
   const remove = async () => {
     const done = await confirmByName({
       ...{ title: 'Delete share group', name: groupId, action: 'Delete' },
-      text: 'Forgets the group and what it is done with. Records stay in their topics.',
+      text: 'Deletes the share group and its delivery state. The records remain in their topics.',
       send: () => change('delete-queue', { group: groupId }),
     });
     if (done !== undefined) location.hash = '#/queues';

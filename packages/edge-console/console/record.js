@@ -7,7 +7,7 @@ import { time, zone } from './times.js';
 export function shortCell(cell) {
   if (cell === null) return element('span', { class: 'soft' }, 'null');
   if (cell.decoded !== undefined) {
-    return element('span', { class: 'short', title: `by schema ${cell.decoded.schema}` }, cell.decoded.json);
+    return element('span', { class: 'short', title: `Decoded with schema ${cell.decoded.schema}` }, cell.decoded.json);
   }
   const text = cell.text ?? `0x${cell.hex}`;
   return element('span', { class: 'short' }, cell.cut ? `${text}… (${bytes(cell.size)})` : text);

@@ -96,9 +96,9 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
     };
     return [
       names.map((name, index) =>
-        element('label', { class: 'check' }, boxes[index], name === VALUE ? 'The whole value' : name),
+        element('label', { class: 'check' }, boxes[index], name === VALUE ? 'Entire value' : name),
       ),
-      button('As they fit', reset, 'small'),
+      button('Choose automatically', reset, 'small'),
     ];
   }
 
@@ -207,10 +207,10 @@ function readersOf(topic) {
     const { groups } = await asked;
     const isBehind = ({ committed }) => (committed.find(([at]) => at === partition)?.[1] ?? -1) <= offset;
     const [read, unread] = [groups.filter((one) => !isBehind(one)), groups.filter(isBehind)];
-    if (groups.length === 0) return ['No group has read this topic.'];
+    if (groups.length === 0) return ['No group has consumed this topic.'];
     return [
-      ...(read.length > 0 ? ['Read by ', ...namesOf(read)] : ['Read by no group yet']),
-      ...(unread.length > 0 ? ['; still to be read by ', ...namesOf(unread)] : []),
+      ...(read.length > 0 ? ['Consumed by ', ...namesOf(read)] : ['No group has consumed this record']),
+      ...(unread.length > 0 ? ['; not yet consumed by ', ...namesOf(unread)] : []),
       '.',
     ];
   };

@@ -8,10 +8,10 @@ export async function schemasPage(_, { signal }) {
   const columns = [
     ['Subject', ({ subject }) => link(subject, 'schema', subject), undefined, ({ subject }) => subject],
     ['Latest version', ({ version }) => count(version), 'number', ({ version }) => version],
-    ['Its id', ({ id }) => String(id), 'number', ({ id }) => id],
+    ['Schema ID', ({ id }) => String(id), 'number', ({ id }) => id],
   ];
   const show = (rows) =>
-    table(columns, rows, subjects.length === 0 ? 'No schema is registered yet.' : 'No subject has this name.');
+    table(columns, rows, subjects.length === 0 ? 'No schema is registered yet.' : 'No subject matches the filter.');
   return [heading('Schemas'), filtered(subjects, ({ subject }) => subject, show)];
 }
 
@@ -19,10 +19,12 @@ export async function schemaPage([subject, version], { signal }) {
   const { shown, versions, settings } = await ask('schema', { subject, version }, signal);
   return [
     heading(subject, { within: link('Schemas', 'schemas') }),
-    cards(['Version', String(shown.version)], ['Id', String(shown.id)], ['Type', shown.type]),
-    partOr(settings, ({ compatibility }) => element('p', {}, `New versions must be compatible: ${compatibility}.`)),
+    cards(['Version', String(shown.version)], ['ID', String(shown.id)], ['Type', shown.type]),
+    partOr(settings, ({ compatibility }) =>
+      element('p', {}, `Compatibility level for new versions: ${compatibility}.`),
+    ),
     element('pre', { class: 'panel' }, jsonView(shown.text) ?? shown.text),
-    shown.references.length > 0 && element('h2', {}, 'Refers to'),
+    shown.references.length > 0 && element('h2', {}, 'References'),
     shown.references.length > 0 &&
       table(
         [
@@ -35,7 +37,7 @@ export async function schemaPage([subject, version], { signal }) {
     table(
       [
         ['Version', (one) => link(String(one.version), 'schema', subject, String(one.version)), 'number'],
-        ['Id', ({ id }) => String(id), 'number'],
+        ['ID', ({ id }) => String(id), 'number'],
       ],
       [...versions].reverse(),
     ),

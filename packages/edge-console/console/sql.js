@@ -75,7 +75,7 @@ function shown({ results, messages, isCut }) {
       ? [
           notice(
             'warn',
-            'The result may be incomplete: the console shows and saves at most 1,000 rows, and waits 12 seconds. For all rows, run barnabas sql --format csv.',
+            'The result may be incomplete: the console shows and saves at most 1,000 rows, and waits at most 12 seconds. To get all rows, run barnabas sql --format csv.',
           ),
         ]
       : []),

@@ -16,7 +16,7 @@ export async function streamsPage(_, { signal }) {
     element(
       'p',
       {},
-      `${count(lag)} records to process. Topics of its own: `,
+      `Lag: ${count(lag)} ${lag === 1 ? 'record' : 'records'}. Internal topics: `,
       topics.map((topic, index) => [index > 0 && ', ', link(topic, 'topic', topic)]),
     ),
     table(
@@ -24,12 +24,12 @@ export async function streamsPage(_, { signal }) {
         ['Instance', ({ clientId }) => clientId],
         ['Host', ({ clientHost }) => clientHost],
         ['Partitions', ({ partitions }) => count(partitions), 'number'],
-        ['Answers queries at', ({ queryAddress }) => queryAddress, 'data'],
+        ['Query address', ({ queryAddress }) => queryAddress, 'data'],
       ],
       instances,
-      'No instance runs now.',
+      'No instances are running.',
     ),
   ]);
-  const none = element('p', { class: 'empty' }, 'No streams application keeps state in this cluster.');
+  const none = element('p', { class: 'empty' }, 'There are no stateful streams applications in this cluster.');
   return [heading('Streams applications'), parts.length === 0 ? none : parts];
 }

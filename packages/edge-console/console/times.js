@@ -42,7 +42,7 @@ export function typedTime(typed) {
   const text = typed.trim();
   if (!isLocalTime() || !lacksZone(text)) return text;
   const at = new Date(withClock(text)).getTime();
-  if (Number.isNaN(at)) throw new Error(`Cannot read the time "${text}". Write it as 2026-07-01 12:00.`);
+  if (Number.isNaN(at)) throw new Error(`Cannot parse the time "${text}". Use the format 2026-07-01 12:00.`);
   return `${withClock(text)}${offsetText(at)}`;
 }
 

@@ -54,7 +54,7 @@ export async function topicsPage(_, { signal }) {
   ];
   const show = (found) => {
     const shown = found.filter((one) => internal.checked || !one.internal);
-    const empty = topics.some((one) => !one.internal) ? 'No topic has this name.' : 'There are no topics yet.';
+    const empty = topics.some((one) => !one.internal) ? 'No topic matches the filter.' : 'There are no topics yet.';
     return element(
       'div',
       {},
@@ -65,7 +65,7 @@ export async function topicsPage(_, { signal }) {
   void countRecords(topics, cells, signal).catch(() => {});
   return [
     heading('Topics', { actions: [button('Create topic', createTopic, 'main')] }),
-    filtered(topics, ({ name }) => name, show, element('label', { class: 'check' }, internal, 'Internal topics')),
+    filtered(topics, ({ name }) => name, show, element('label', { class: 'check' }, internal, 'Show internal topics')),
   ];
 }
 
@@ -91,18 +91,18 @@ async function createTopic() {
     title: 'Create topic',
     fields: [
       field('Name', 'name', { required: true, maxlength: 249, autocomplete: 'off' }),
-      field('Partitions', 'partitions', { type: 'number', min: 1, placeholder: 'the cluster’s default' }),
-      field('Replicas of each', 'replicationFactor', { type: 'number', min: 1, placeholder: 'the cluster’s default' }),
-      choice('When records are old', 'policy', [
-        ['', 'as the cluster does'],
-        ['delete', 'delete them'],
-        ['compact', 'keep the last of each key (compact)'],
+      field('Partitions', 'partitions', { type: 'number', min: 1, placeholder: 'cluster default' }),
+      field('Replication factor', 'replicationFactor', { type: 'number', min: 1, placeholder: 'cluster default' }),
+      choice('Cleanup policy', 'policy', [
+        ['', 'cluster default'],
+        ['delete', 'delete: remove old records'],
+        ['compact', 'compact: keep the latest record for each key'],
         ['compact,delete', 'both'],
       ]),
-      area('Other settings', 'configs', {
+      area('Other configuration', 'configs', {
         rows: 3,
         placeholder: 'retention.ms=7d',
-        hint: 'KEY=VALUE, one a line',
+        hint: 'One KEY=VALUE per line',
       }),
     ],
     action: 'Create',
@@ -124,7 +124,7 @@ export async function topicPage([name], { signal, reload }) {
   const sizes = partitions.every(({ sizeBytes }) => sizeBytes !== undefined);
   const isInSync = ({ isr, replicas }) => isr.length >= replicas.length;
   const offline = partitions.filter(({ isOffline }) => isOffline).length;
-  const consumers = element('div', {}, element('p', { class: 'soft' }, 'Looking for groups…'));
+  const consumers = element('div', {}, element('p', { class: 'soft' }, 'Loading groups…'));
   void fillConsumers(consumers, topic, signal);
   const charts = trafficCharts();
   await keepFresh(REFRESH_MS, signal, async () => charts.draw(await ask('topic-traffic', { topic: name }, signal)));
@@ -143,7 +143,7 @@ export async function topicPage([name], { signal, reload }) {
     table(partitionColumns(name), partitions),
     element('h2', {}, 'Consumer groups'),
     consumers,
-    element('h2', {}, 'Settings'),
+    element('h2', {}, 'Configuration'),
     partOr(topic.configs, (entries) =>
       configTable(entries, (changes) => change('topic-configs', { name, ...changes }).then(reload)),
     ),
@@ -163,7 +163,7 @@ function skew(topic, partitions, signal) {
     (found) => place.replaceChildren(...hotKeys(topic, partition, found)),
     (error) => place.replaceChildren(notice('warn', `Cannot count the keys: ${error.message}`)),
   );
-  const text = `Partition ${partition} has ${Math.round((most / all) * 100)} % of the records, and one consumer of a group has to read all of them.`;
+  const text = `Partition ${partition} holds ${Math.round((most / all) * 100)}% of the records, and a single consumer in each group must read all of them.`;
   return [notice('info', text), element('h2', {}, 'Hottest keys'), place];
 }
 
@@ -179,8 +179,12 @@ function hotKeys(topic, partition, { sampled, keys }) {
     ['Share', ({ records }) => `${((records / sampled) * 100).toFixed(1)} %`, 'number'],
   ];
   return [
-    element('p', { class: 'soft' }, `In a sample of ${many(sampled, 'recent record')} of partition ${partition}.`),
-    table(columns, keys, 'The partition has no records now.'),
+    element(
+      'p',
+      { class: 'soft' },
+      `Based on a sample of ${many(sampled, 'recent record')} from partition ${partition}.`,
+    ),
+    table(columns, keys, 'The partition is empty.'),
   ];
 }
 
@@ -196,13 +200,13 @@ function partitionColumns(topic) {
     ],
     ['Replicas', ({ replicas }) => replicas.join(', '), 'wide'],
     [
-      'In sync',
+      'In-sync replicas',
       ({ isr, replicas }) => (isr.length < replicas.length ? badge('warn', isr.join(', ') || 'none') : isr.join(', ')),
     ],
-    ['First offset', ({ logStartOffset }) => count(logStartOffset), 'number wide'],
+    ['Start offset', ({ logStartOffset }) => count(logStartOffset), 'number wide'],
     ['End offset', ({ highWatermark }) => count(highWatermark), 'number', ({ highWatermark }) => highWatermark],
     ['Size', ({ sizeBytes }) => bytes(sizeBytes), 'number', ({ sizeBytes }) => sizeBytes],
-    ['Replicas behind', ({ lags, error }) => error ?? lagging(lags), 'wide'],
+    ['Replica lag', ({ lags, error }) => error ?? lagging(lags), 'wide'],
     [
       '',
       ({ partition }) =>
@@ -225,11 +229,11 @@ async function fillConsumers(place, { name }, signal) {
       ['Group', ({ groupId }) => link(groupId, 'group', groupId), undefined, ({ groupId }) => groupId],
       ['State', ({ state }) => state],
       ['Members', ({ members }) => count(members), 'number'],
-      ['Records behind', ({ lag }) => count(lag), 'number', ({ lag }) => lag],
+      ['Lag (records)', ({ lag }) => count(lag), 'number', ({ lag }) => lag],
     ];
     place.replaceChildren(
-      table(columns, groups, 'No group has committed offsets of this topic.'),
-      isComplete ? '' : notice('warn', 'There are more groups than were asked.'),
+      table(columns, groups, 'No group has committed offsets for this topic.'),
+      isComplete ? '' : notice('warn', 'The list may be incomplete: there are too many groups to check them all.'),
     );
   } catch (error) {
     if (!signal.aborted) place.replaceChildren(notice('warn', error.message));
@@ -240,9 +244,9 @@ function topicActions({ name, partitions }, reload) {
   const addPartitions = async () => {
     const changed = await dialog({
       title: 'Add partitions',
-      text: 'Records with a key go to other partitions afterwards; those that are there stay.',
+      text: 'New records with a key may be assigned to a different partition than before. Existing records are not moved.',
       fields: [
-        field('Partitions in total', 'total', {
+        field('Total partitions', 'total', {
           ...{ type: 'number', required: true, min: partitions.length + 1, value: partitions.length + 1 },
         }),
       ],
@@ -255,7 +259,7 @@ function topicActions({ name, partitions }, reload) {
     const each = partitions.map(({ partition }) => [String(partition), String(partition)]);
     const changed = await dialog({
       title: 'Delete records',
-      text: 'Deletes the oldest records for good; the topic and newer records stay.',
+      text: 'Permanently deletes the oldest records. The topic and newer records remain.',
       fields: [
         choice('Partition', 'partition', [['', 'all'], ...each]),
         field('Before offset', 'beforeOffset', { type: 'number', min: 0, placeholder: 'all records' }),
@@ -264,7 +268,7 @@ function topicActions({ name, partitions }, reload) {
       action: 'Delete records',
       isDangerous: true,
       send: ({ partition, beforeOffset, typed }) => {
-        if (typed !== name) throw new Error('That is another name.');
+        if (typed !== name) throw new Error('The name does not match.');
         const scope = { partition: numberOr(partition), beforeOffset: numberOr(beforeOffset) };
         return change('delete-records', { topic: name, ...scope });
       },
@@ -274,7 +278,7 @@ function topicActions({ name, partitions }, reload) {
   const deleteTopic = async () => {
     const changed = await confirmByName({
       ...{ title: 'Delete topic', name, action: 'Delete topic' },
-      text: 'Deletes the topic and all of its records, for good.',
+      text: 'Permanently deletes the topic and all of its records.',
       send: () => change('delete-topic', { name }),
     });
     if (changed !== undefined) location.hash = '#/topics';

@@ -66,7 +66,7 @@ export async function viewOf(
       if (identity?.isValid() === false) {
         throw new BarnabasError(
           'SASL_AUTHENTICATION_FAILED',
-          'the credentials of this search have ended: log in again',
+          'The credentials for this search have expired. Sign in again.',
         );
       }
     },

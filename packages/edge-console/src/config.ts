@@ -29,7 +29,7 @@ export const consoleConfig = defineConfig(
     {
       key: 'console.connect.url',
       holds: ({ 'console.connect.url': url }) => url === null || isPlainUrl(url),
-      allowed: 'http://HOST:PORT or https://HOST:PORT, without user, query and fragment',
+      allowed: 'http://HOST:PORT or https://HOST:PORT, without credentials, a query or a fragment',
     },
     {
       key: 'console.connect.basic.auth.user.info',

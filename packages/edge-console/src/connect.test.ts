@@ -38,8 +38,8 @@ test('the console logs in to the Connect workers', async () => {
 });
 
 test.each([
-  [undefined, /ask for a user and a password: set console\.connect\.basic\.auth\.user\.info/],
-  ['admin:other', /refuse the user and password/],
+  [undefined, /require a user name and password\. Set console\.connect\.basic\.auth\.user\.info/],
+  ['admin:other', /rejected the user name and password/],
 ])('it says what is missing with the login %s', async (login, message) => {
   await expect(connectors(login)).rejects.toMatchObject({
     errorName: 'BROKER_NOT_AVAILABLE',

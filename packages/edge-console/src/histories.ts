@@ -31,7 +31,7 @@ export async function historyOf(
   const answers = brokers.filter(({ error }) => error === undefined);
   const [failed] = brokers;
   if (answers.length === 0 && failed?.error !== undefined) throw errorFromProto(failed.error);
-  if (answers.length === 0) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'no broker has registered yet');
+  if (answers.length === 0) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'No broker has registered yet');
   const isCounted = subject === v1.HistorySubject.BROKER || subject === v1.HistorySubject.TOPIC;
   return merged(answers, isCounted ? (one, other) => one + other : Math.max);
 }

@@ -20,7 +20,7 @@ export function change<T>(schema: z.ZodType<T>, run: (view: CallerView, body: T)
     const place = issue?.path.join('.') ?? '';
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `${place === '' ? 'the request' : place}: ${issue?.message ?? 'not valid'}`,
+      `${place === '' ? 'Request body' : place}: ${issue?.message ?? 'invalid value'}`,
     );
   };
 }

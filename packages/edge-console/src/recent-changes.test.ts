@@ -56,9 +56,9 @@ test('tells of topics and their settings, the newest first, and not of what was 
   write({ $case: 'removeTopic', removeTopic: { topicId: 'id of orders' } });
   expect(said()).toEqual([
     'orders deleted',
-    'orders retention.ms has its default again',
-    'old has 2 partitions now, 1 before',
-    `orders cleanup.policy is ${'x'.repeat(80)}…, retention.ms is 60000`,
+    'orders retention.ms reset to its default',
+    'old expanded from 1 to 2 partitions',
+    `orders cleanup.policy set to ${'x'.repeat(80)}…, retention.ms set to 60000`,
     'orders created with 6 partitions',
   ]);
   expect(changes.all.at(-1)?.atMs).toBe(time.epochMs);
@@ -85,7 +85,7 @@ test('tells of brokers, and of their settings without the values', () => {
   expect(said()).toEqual([
     'log.retention.ms changed',
     '2 ssl.keystore.password changed',
-    '2 is not heard of any more',
+    '2 stopped responding',
     '2 is running',
     '2 joined the cluster',
   ]);

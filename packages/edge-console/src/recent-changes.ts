@@ -73,7 +73,7 @@ export class RecentChanges implements MetadataPublisher {
     for (const { topic, previous } of changedTopics) {
       const [now, before] = [topic.partitions.length, previous?.partitions.length];
       if (before === undefined) add(topic.name, `created with ${partitions(now)}`);
-      else if (now > before) add(topic.name, `has ${partitions(now)} now, ${before} before`);
+      else if (now > before) add(topic.name, `expanded from ${before} to ${partitions(now)}`);
     }
     for (const [text, topics] of byText) this.#add({ topics, text });
   }
@@ -92,8 +92,8 @@ export class RecentChanges implements MetadataPublisher {
       const now = configs.topics.get(topic);
       const all = changedKeys(base.configs.topics.get(topic), now).map((key) => {
         const value = now?.get(key);
-        if (value === undefined) return `${key} has its default again`;
-        return `${key} is ${value.length > MAX_VALUE ? `${value.slice(0, MAX_VALUE)}…` : value}`;
+        if (value === undefined) return `${key} reset to its default`;
+        return `${key} set to ${value.length > MAX_VALUE ? `${value.slice(0, MAX_VALUE)}…` : value}`;
       });
       if (all.length > 0) this.#add({ topics: [topic], text: all.join(', ') });
     }
@@ -118,10 +118,10 @@ function brokerChange(before: BrokerImage | undefined, now: BrokerImage | undefi
   if (now === undefined) return 'was removed from the cluster';
   if (before === undefined) return 'joined the cluster';
   if (before.fenced && !now.fenced) return 'is running';
-  if (!before.fenced && now.fenced) return before.inControlledShutdown ? 'stopped' : 'is not heard of any more';
+  if (!before.fenced && now.fenced) return before.inControlledShutdown ? 'stopped' : 'stopped responding';
   if (!before.inControlledShutdown && now.inControlledShutdown) return 'is stopping';
   if (before.decommissioning !== now.decommissioning) {
-    return now.decommissioning ? 'is being emptied' : 'takes replicas again';
+    return now.decommissioning ? 'is being decommissioned' : 'is no longer being decommissioned';
   }
   return undefined;
 }

@@ -120,7 +120,7 @@ async function cursorsOf(client: BarnabasClient, asked: Search): Promise<Cursor[
   const [described] = await client.admin().describeTopics([topic]);
   const all = described?.partitions.map((one) => one.partition) ?? [];
   if (partition !== undefined && !all.includes(partition)) {
-    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic} has no partition ${partition}`);
+    throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${partition}`);
   }
   const partitions = (partition === undefined ? all : [partition]).filter((one) => next?.has(one) !== false);
   const ask = async (spec: 'earliest' | 'latest' | number) => {
@@ -270,7 +270,7 @@ export async function readOne(
   await readRecords(view, { topic, partition, from: offset, to: offset + 1 }, take, new AbortController().signal);
   const [record] = found;
   if (record === undefined) {
-    throw new BarnabasError('OFFSET_OUT_OF_RANGE', `there is no record ${offset} in ${topic}-${partition}`);
+    throw new BarnabasError('OFFSET_OUT_OF_RANGE', `No record exists at offset ${offset} of ${topic}-${partition}`);
   }
   const decode = await decodingOfRecord(view.client, record);
   return withFields(showRecord(record, extent, decode), record, decode, extent.characters);

@@ -70,7 +70,7 @@ export class ConsoleSite implements HttpSite {
     const isApi = name.startsWith(API);
     if (!['GET', 'HEAD', ...(isApi ? ['POST'] : [])].includes(method)) {
       response.setHeader('allow', isApi ? 'GET, HEAD, POST' : 'GET, HEAD');
-      sendJson(response, 405, { message: `${method} is not served here` });
+      sendJson(response, 405, { message: `Method ${method} is not allowed for this path` });
       return;
     }
     try {
@@ -138,7 +138,10 @@ export class ConsoleSite implements HttpSite {
       return;
     }
     if (this.#searches.size >= MAX_SEARCHES) {
-      throw new BarnabasError('THROTTLING_QUOTA_EXCEEDED', `${MAX_SEARCHES} searches run already: stop one, or wait`);
+      throw new BarnabasError(
+        'THROTTLING_QUOTA_EXCEEDED',
+        `The limit of ${MAX_SEARCHES} concurrent searches has been reached. Stop a search or retry later.`,
+      );
     }
     const stop = new AbortController();
     this.#searches.add(stop);
@@ -166,5 +169,5 @@ function splitOnce(text: string, separator: string): readonly string[] {
 }
 
 function notServed(name: string, response: ServerResponse): void {
-  sendJson(response, 404, { message: `nothing is served at ${ROOT}${name}` });
+  sendJson(response, 404, { message: `Path ${ROOT}${name} was not found` });
 }

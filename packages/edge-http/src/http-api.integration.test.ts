@@ -96,7 +96,7 @@ test('what is read as lines can be written as lines', async () => {
   const wrong = await ask('hooks/records', { body: '{"value":"x"}\n{"value":1}\n', headers: LINES });
   expect(wrong).toMatchObject({
     status: 400,
-    answers: [{ message: expect.stringMatching(/^line 2 has 1 for value/) }],
+    answers: [{ message: expect.stringMatching(/line 2 has 1 for value/) }],
   });
   expect((await ask('hooks/records?offset=1')).answers).toHaveLength(2);
 });

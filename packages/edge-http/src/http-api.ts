@@ -71,12 +71,14 @@ export class HttpApi implements HttpSite {
       this.#guard.checkSite(request);
       const topic = name === undefined ? undefined : decoded(name);
       if (topic === undefined && place !== SQL) {
-        sendJson(response, 404, { message: `nothing is served at ${place}: see /v1/topics/TOPIC/records and ${SQL}` });
+        sendJson(response, 404, {
+          message: `Path ${place} was not found. The API serves /v1/topics/TOPIC/records and ${SQL}.`,
+        });
         return;
       }
       if (method !== 'POST' && (method !== 'GET' || topic === undefined)) {
         response.setHeader('allow', topic === undefined ? 'POST' : 'GET, POST');
-        sendJson(response, 405, { message: `${method} is not served here` });
+        sendJson(response, 405, { message: `Method ${method} is not allowed for this path` });
         return;
       }
       const { channel, connector, identity } = await this.#localServer.admit(request, CLIENT_ID);
@@ -139,7 +141,10 @@ export class HttpApi implements HttpSite {
     if (this.#reading.size >= MAX_FOLLOWERS) {
       stream.handle({ onMessage: () => undefined, onClose: () => undefined });
       stream.cancel();
-      throw new BarnabasError('THROTTLING_QUOTA_EXCEEDED', `${MAX_FOLLOWERS} callers read already: retry later`);
+      throw new BarnabasError(
+        'THROTTLING_QUOTA_EXCEEDED',
+        `The limit of ${MAX_FOLLOWERS} concurrent readers has been reached. Retry later.`,
+      );
     }
     const stop = () => stream.cancel();
     const check = () => {
@@ -200,7 +205,7 @@ function decoded(name: string): string {
   try {
     return decodeURIComponent(name);
   } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'the name of the topic is not percent-encoded');
+    throw new BarnabasError('INVALID_REQUEST', 'The topic name is not correctly percent-encoded');
   }
 }
 
@@ -241,7 +246,8 @@ async function produce(log: Log, topic: string, given: Parameters, request: Inco
   const { results } = await log.produce(v1.ProduceRequest.create({ ...terms, entries }), { timeoutMs: TIMEOUT_MS });
   const places = entries.map((_, index) => {
     const result = results.find(({ entry }) => entry === index);
-    if (result === undefined) throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the gateway left out an answer');
+    if (result === undefined)
+      throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The gateway returned no result for a record');
     const { error, partition: place, baseOffset: offset } = result;
     if (error === undefined) return { partition: place, offset };
     const known = errorFromProto(error);
@@ -254,7 +260,10 @@ async function produce(log: Log, topic: string, given: Parameters, request: Inco
 function recordsOf(body: Buffer): { readonly partition: number | undefined; readonly record: v1.Record }[] {
   const lines = textOf(body).split('\n');
   if (lines.length > MAX_LINES + 1) {
-    throw new BarnabasError('INVALID_REQUEST', `a request has at most ${MAX_LINES} records: send several`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A request can contain at most ${MAX_LINES} records. Split it into several requests.`,
+    );
   }
   const records = lines.flatMap((text, index) => {
     if (text.trim() === '') return [];
@@ -265,9 +274,9 @@ function recordsOf(body: Buffer): { readonly partition: number | undefined; read
       return [{ partition, record: v1.Record.create(fields) }];
     } catch (error) {
       if (!(error instanceof RecordInputError)) throw error;
-      throw new BarnabasError('INVALID_REQUEST', `line ${index + 1} ${error.message}; nothing was written`);
+      throw new BarnabasError('INVALID_REQUEST', `No records were written: line ${index + 1} ${error.message}`);
     }
   });
-  if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'the request has no records');
+  if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'The request contains no records');
   return records;
 }

@@ -55,7 +55,7 @@ async function write(
 ): Promise<otlp.ExportResponse> {
   if (!otlp.hasItems(resources)) return {};
   const localServer = localServerOf();
-  if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway does not serve OTLP');
+  if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'OTLP is not enabled on this gateway');
   const { principal, address, clientId } = context.caller;
   const caller = { principal, address, clientId: clientId === '' ? CLIENT_ID : clientId };
   const { channel, connector } = localServer.open({ identity: undefined, ...caller });

@@ -57,12 +57,12 @@ async function exported(
 ): Promise<otlp.ExportResponse> {
   const { method, url = '', headers } = request;
   if (method !== 'POST' || url.replace(/\?.*/s, '') !== `/v1/${signal}`) {
-    throw new BarnabasError('RESOURCE_NOT_FOUND', `only POST /v1/${signal} is served here`);
+    throw new BarnabasError('RESOURCE_NOT_FOUND', `This endpoint supports only POST /v1/${signal}`);
   }
   const { channel, connector } = await localServer.admit(request, CLIENT_ID);
   try {
     if (!isJson && typeOf(request) !== PROTOBUF) {
-      throw new BarnabasError('INVALID_REQUEST', `the content-type must be ${PROTOBUF} or ${JSON_TYPE}`);
+      throw new BarnabasError('INVALID_REQUEST', `The content-type must be ${PROTOBUF} or ${JSON_TYPE}`);
     }
     const body = await unpacked(await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE'), headers);
     const sent = isJson ? otlp.requestFromJson(signal, body.toString()) : otlp.requestFromBytes(signal, body);
@@ -75,13 +75,17 @@ async function exported(
 async function unpacked(body: Buffer, headers: IncomingMessage['headers']): Promise<Buffer> {
   const encoding = headers['content-encoding']?.toLowerCase() ?? 'identity';
   if (encoding === 'identity') return body;
-  if (encoding !== 'gzip') throw new BarnabasError('INVALID_REQUEST', 'the content-encoding must be gzip, or none');
+  if (encoding !== 'gzip') throw new BarnabasError('INVALID_REQUEST', 'The content-encoding must be gzip or omitted');
   try {
     return await promisify(gunzip)(body, { maxOutputLength: MAX_BODY_BYTES });
   } catch (error) {
     const isTooLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
-    if (!isTooLarge) throw new BarnabasError('INVALID_REQUEST', 'the request is not in gzip, as it says');
-    throw new BarnabasError('MESSAGE_TOO_LARGE', `the request has more than ${MAX_BODY_BYTES} bytes, unpacked`);
+    if (!isTooLarge)
+      throw new BarnabasError('INVALID_REQUEST', 'The content-encoding is gzip, but the body is not valid gzip data');
+    throw new BarnabasError(
+      'MESSAGE_TOO_LARGE',
+      `The decompressed request exceeds the limit of ${MAX_BODY_BYTES} bytes`,
+    );
   }
 }
 

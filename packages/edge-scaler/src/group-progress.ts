@@ -47,7 +47,7 @@ class Asking {
     if (topics.length === 0 && known.length === 0) throw unknownTopics(group);
     const missing = known.find(({ depth }) => depth < 0);
     if (missing !== undefined) {
-      const text = `the depth of ${missing.topic}-${missing.partition} is not known while its leader does not answer: retry`;
+      const text = `The queue depth of ${missing.topic}-${missing.partition} is unknown because its leader is not responding. Retry later.`;
       throw new BarnabasError('LEADER_NOT_AVAILABLE', text);
     }
     const states = known.map(({ topic, partition, startOffset, depth }) => ({
@@ -77,7 +77,7 @@ class Asking {
         .map(({ partition }) => ({ topic, partition }));
     });
     if (places.length > 0 || named.length === 0) return places;
-    throw new BarnabasError('INVALID_REQUEST', `partitionLimitation names no partition of ${named.join(', ')}`);
+    throw new BarnabasError('INVALID_REQUEST', `partitionLimitation matches no partition of ${named.join(', ')}`);
   }
 
   /** Without places: all that the group has committed. */
@@ -140,5 +140,5 @@ const keyOf = ({ topic, partition }: Place) => `${topic}:${partition}`;
 const unknownTopics = (group: string) =>
   new BarnabasError(
     'INVALID_REQUEST',
-    `the group ${group} has consumed nothing yet: name its topic in the trigger's metadata`,
+    `Group ${group} has not consumed any topic yet. Set topic in the trigger metadata.`,
   );

@@ -71,7 +71,8 @@ export class ScalerService {
   async #look(metadata: Metadata, context: CallContext, scaled?: string): Promise<Work> {
     const trigger = readTrigger(metadata);
     const localServer = this.#parts.localServer();
-    if (localServer === undefined) throw new BarnabasError('UNSUPPORTED_VERSION', 'this gateway does not serve KEDA');
+    if (localServer === undefined)
+      throw new BarnabasError('UNSUPPORTED_VERSION', 'The KEDA scaler is not enabled on this gateway');
     const { principal, address } = context.caller;
     const { channel, connector } = localServer.open({ identity: undefined, principal, address, clientId: CLIENT_ID });
     const options: CallOptions = { timeoutMs: context.timeoutMs ?? TIMEOUT_MS, signal: context.signal };

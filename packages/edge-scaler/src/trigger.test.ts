@@ -46,18 +46,18 @@ test('what is left out has the defaults of KEDA, and of share groups', () => {
 });
 
 test.each<[string, Record<string, string>]>([
-  ['name one of consumerGroup and shareGroup', {}],
-  ['name one of consumerGroup and shareGroup', { consumerGroup: 'a', shareGroup: 'b' }],
-  ['lagTreshold is no key', { lagTreshold: '5' }],
-  ['lagThreshold is a whole number from 1, not 0', { lagThreshold: '0' }],
-  ['activationLagThreshold is a whole number from 0, not -1', { activationLagThreshold: '-1' }],
-  ['offsetResetPolicy is latest or earliest, not none', { offsetResetPolicy: 'none' }],
-  ['allowIdleConsumers is true or false, not yes', { allowIdleConsumers: 'yes' }],
-  ['need a topic', { limitToPartitionsWithLag: 'true' }],
-  ['choose one of', { topic: 't', allowIdleConsumers: 'true', limitToPartitionsWithLag: 'true' }],
+  ['exactly one of consumerGroup and shareGroup', {}],
+  ['exactly one of consumerGroup and shareGroup', { consumerGroup: 'a', shareGroup: 'b' }],
+  ['unknown key lagTreshold', { lagTreshold: '5' }],
+  ['lagThreshold must be an integer of at least 1, not 0', { lagThreshold: '0' }],
+  ['activationLagThreshold must be an integer of at least 0, not -1', { activationLagThreshold: '-1' }],
+  ['offsetResetPolicy must be latest or earliest, not none', { offsetResetPolicy: 'none' }],
+  ['allowIdleConsumers must be true or false, not yes', { allowIdleConsumers: 'yes' }],
+  ['require a topic', { limitToPartitionsWithLag: 'true' }],
+  ['cannot be used together', { topic: 't', allowIdleConsumers: 'true', limitToPartitionsWithLag: 'true' }],
   ['partitions and ranges', { topic: 't', partitionLimitation: '5-1' }],
   ['partitions and ranges', { topic: 't', partitionLimitation: '0-999999999' }],
-  ['is for consumer groups', { consumerGroup: '', shareGroup: 'b', excludePersistentLag: 'true' }],
+  ['only to consumer groups', { consumerGroup: '', shareGroup: 'b', excludePersistentLag: 'true' }],
 ])('refuses: %s', (text, metadata) => {
   const given = Object.keys(metadata).length === 0 ? {} : { consumerGroup: 'billing', ...metadata };
   expect(() => readTrigger(given)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }) as Error);

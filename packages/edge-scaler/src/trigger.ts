@@ -54,13 +54,14 @@ export function readTrigger(metadata: Readonly<Record<string, string>>): Trigger
   for (const [key, value] of Object.entries(metadata)) {
     const name = key.endsWith(FROM_ENVIRONMENT) ? key.slice(0, -FROM_ENVIRONMENT.length) : key;
     if (KEYS.includes(name)) given.set(name, value.trim());
-    else if (!UNUSED.includes(name)) throw illegal(`${key} is no key of this trigger: there are ${KEYS.join(', ')}`);
+    else if (!UNUSED.includes(name)) throw illegal(`unknown key ${key}; the valid keys are ${KEYS.join(', ')}`);
   }
   const [consumerGroup, shareGroup] = [given.get('consumerGroup') ?? '', given.get('shareGroup') ?? ''];
-  if ((consumerGroup === '') === (shareGroup === '')) throw illegal('name one of consumerGroup and shareGroup');
+  if ((consumerGroup === '') === (shareGroup === '')) throw illegal('set exactly one of consumerGroup and shareGroup');
   const isShareGroup = shareGroup !== '';
   const misplaced = FOR_CONSUMER_GROUPS.find((key) => isShareGroup && given.has(key));
-  if (misplaced !== undefined) throw illegal(`${misplaced} is for consumer groups: leave it out with shareGroup`);
+  if (misplaced !== undefined)
+    throw illegal(`${misplaced} applies only to consumer groups; remove it when shareGroup is set`);
   const topics = (given.get('topic') ?? '').split(',').flatMap((name) => name.trim() || []);
   const isTrue = (key: string) => readBoolean(key, given.get(key));
   const trigger: Trigger = {
@@ -77,7 +78,7 @@ export function readTrigger(metadata: Readonly<Record<string, string>>): Trigger
   };
   const needsTopic = trigger.limit === 'partitions-with-lag' || trigger.limit === 'even';
   if (needsTopic && topics.length === 0) {
-    throw illegal('limitToPartitionsWithLag and ensureEvenDistributionOfPartitions need a topic');
+    throw illegal('limitToPartitionsWithLag and ensureEvenDistributionOfPartitions require a topic');
   }
   return trigger;
 }
@@ -99,7 +100,8 @@ function readLimit(isTrue: (key: string) => boolean): Trigger['limit'] {
     ] as const
   ).filter(([key]) => isTrue(key));
   const [first, second] = chosen;
-  if (first !== undefined && second !== undefined) throw illegal(`choose one of ${first[0]} and ${second[0]}`);
+  if (first !== undefined && second !== undefined)
+    throw illegal(`${first[0]} and ${second[0]} cannot be used together`);
   return first?.[1] ?? 'partitions';
 }
 
@@ -107,21 +109,21 @@ function readLimit(isTrue: (key: string) => boolean): Trigger['limit'] {
 function readStart(value: string | undefined, isShareGroup: boolean): Trigger['startsAt'] {
   if (value === undefined || value === '') return isShareGroup ? 'earliest' : 'latest';
   if (value === 'latest' || value === 'earliest') return value;
-  throw illegal(`offsetResetPolicy is latest or earliest, not ${value}`);
+  throw illegal(`offsetResetPolicy must be latest or earliest, not ${value}`);
 }
 
 function readBoolean(key: string, value = ''): boolean {
   const text = value.toLowerCase();
   if (text === 'true') return true;
   if (text === 'false' || text === '') return false;
-  throw illegal(`${key} is true or false, not ${value}`);
+  throw illegal(`${key} must be true or false, not ${value}`);
 }
 
 function readNumber(key: string, value: string | undefined, min: number, otherwise: number): number {
   if (value === undefined || value === '') return otherwise;
   const number = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
   if (number >= min) return number;
-  throw illegal(`${key} is a whole number from ${min}, not ${value}`);
+  throw illegal(`${key} must be an integer of at least ${min}, not ${value}`);
 }
 
 /** `1,2,10-12`. */
@@ -132,11 +134,11 @@ function readPartitions(text: string): ReadonlySet<number> | undefined {
     const [, first, last = first] = /^\s*(\d{1,9})\s*(?:-\s*(\d{1,9})\s*)?$/.exec(part) ?? [];
     const [from, to] = [Number(first), Number(last)];
     if (!(from <= to) || to - from >= MAX_PARTITIONS) {
-      throw illegal(`partitionLimitation has partitions and ranges, as 1,2,10-12, not ${text}`);
+      throw illegal(`partitionLimitation must be a list of partitions and ranges such as 1,2,10-12, not ${text}`);
     }
     for (let partition = from; partition <= to; partition += 1) partitions.add(partition);
   }
   return partitions;
 }
 
-const illegal = (why: string) => new BarnabasError('INVALID_REQUEST', `the trigger's metadata: ${why}`);
+const illegal = (why: string) => new BarnabasError('INVALID_REQUEST', `Invalid trigger metadata: ${why}`);

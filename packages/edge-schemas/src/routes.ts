@@ -271,7 +271,7 @@ async function getConfig(asked: Asked): Promise<unknown> {
   if (flag(asked.given, 'defaultToGlobal'))
     return { ...objectOf(found.options), compatibilityLevel: found.compatibility };
   const own = ownConfig(subject, found);
-  if (own === undefined) throw notFound(`Subject ${subject} has no configuration of its own.`, 40408);
+  if (own === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40408);
   return own;
 }
 
@@ -286,7 +286,7 @@ async function putConfig(asked: Asked): Promise<unknown> {
   const set = Object.fromEntries(Object.entries(others).filter(([, value]) => value !== null));
   const compatibility = typeof level === 'string' ? level.toUpperCase() : undefined;
   if (compatibility === undefined && Object.keys(set).length === 0) {
-    throw new BarnabasError('INVALID_REQUEST', 'The request sets nothing. Send "compatibility".', {
+    throw new BarnabasError('INVALID_REQUEST', 'The request contains no settings. Include "compatibility".', {
       registryCode: 42203,
     });
   }
@@ -300,7 +300,7 @@ async function deleteConfig(asked: Asked): Promise<unknown> {
   const subject = subjectOf(asked);
   const found = await asked.schemas.getSchemaConfig({ subject }, options);
   const own = ownConfig(subject, found);
-  if (own === undefined) throw notFound(`Subject ${subject} has no configuration of its own.`, 40401);
+  if (own === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40401);
   const removed = Object.fromEntries(Object.keys(objectOf(found.ownOptions)).map((name) => [name, null]));
   await asked.schemas.alterSchemaConfig(
     { subject, force: false, compatibility: '', options: stringifyJson(removed) },
@@ -313,7 +313,7 @@ async function getMode(asked: Asked): Promise<unknown> {
   const subject = subjectOf(asked);
   const { mode, hasMode } = await asked.schemas.getSchemaConfig({ subject }, options);
   if (subject === '' || hasMode || flag(asked.given, 'defaultToGlobal')) return { mode };
-  throw notFound(`Subject ${subject} has no mode of its own.`, 40409);
+  throw notFound(`Subject ${subject} has no subject-level mode.`, 40409);
 }
 
 async function putMode(asked: Asked): Promise<unknown> {
@@ -335,7 +335,7 @@ async function deleteMode(asked: Asked): Promise<unknown> {
     throw unsupported('recursive=true', 'Delete the mode of each subject.');
   }
   const { mode, hasMode } = await asked.schemas.getSchemaConfig({ subject }, options);
-  if (subject !== '' && !hasMode) throw notFound(`Subject ${subject} has no mode of its own.`, 40401);
+  if (subject !== '' && !hasMode) throw notFound(`Subject ${subject} has no subject-level mode.`, 40401);
   await asked.schemas.alterSchemaConfig({ subject, force: false, mode: '' }, options);
   return { mode };
 }

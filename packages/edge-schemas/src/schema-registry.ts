@@ -50,7 +50,8 @@ async function answerOf(localServer: LocalServer, request: IncomingMessage): Pro
   const route = matching.find(([allowed]) => allowed === (method === 'HEAD' ? 'GET' : method));
   if (route === undefined) {
     const served = matching.map(([allowed]) => allowed).join(', ');
-    const why = served === '' ? `nothing is served at ${path}` : `${method} is not served at ${path}, but ${served}`;
+    const why =
+      served === '' ? `Path ${path} was not found` : `Method ${method} is not allowed for ${path}. Use ${served}.`;
     throw new BarnabasError('RESOURCE_NOT_FOUND', why, { registryCode: served === '' ? 404 : 405 });
   }
   const [, pattern, answer] = route;
@@ -90,14 +91,14 @@ async function fieldsOf(request: IncomingMessage): Promise<Fields> {
     // Said below.
   }
   if (typeof fields === 'object' && fields !== null && !Array.isArray(fields)) return fields as Fields;
-  throw new BarnabasError('INVALID_REQUEST', 'the body must be a JSON object');
+  throw new BarnabasError('INVALID_REQUEST', 'The request body must be a JSON object');
 }
 
 function decoded(name: string): string {
   try {
     return decodeURIComponent(name);
   } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'the path is not percent-encoded');
+    throw new BarnabasError('INVALID_REQUEST', 'The path is not correctly percent-encoded');
   }
 }
 

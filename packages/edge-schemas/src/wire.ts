@@ -49,7 +49,7 @@ function referenceOf(given: unknown): v1.SchemaReference {
   if (typeof name === 'string' && typeof subject === 'string' && isInt32(version)) {
     return { name, subject: unqualified(subject), version };
   }
-  throw invalidSchema('A reference needs a name, a subject and a whole-number version.');
+  throw invalidSchema('A reference requires a name, a subject and an integer version.');
 }
 
 const isInt32 = (value: unknown): value is number => Number.isInteger(value) && Math.abs(Number(value)) <= MAX_NUMBER;
@@ -59,7 +59,7 @@ export function numbersOf(fields: Fields): Pick<v1.RegisterSchemaRequest, 'id' |
   const [id, version] = ['id', 'version'].map((name) => {
     const value = fields[name] ?? 0;
     if (isInt32(value)) return value;
-    throw invalidSchema(`"${name}" must be a whole number up to ${MAX_NUMBER}, not ${stringifyJson(value)}.`);
+    throw invalidSchema(`"${name}" must be an integer no greater than ${MAX_NUMBER}, not ${stringifyJson(value)}.`);
   });
   return { id: id !== undefined && id > 0 ? id : undefined, version: version === 0 ? undefined : version };
 }
@@ -95,7 +95,7 @@ export function entity({ version: at, schema }: Pick<v1.GetSchemaVersionResponse
 export function versionNumber(text: string): number {
   if (text.toLowerCase() === 'latest' || text === '-1') return -1;
   if (/^\d{1,10}$/.test(text) && Number(text) > 0 && isInt32(Number(text))) return Number(text);
-  const why = `Version ${JSON.stringify(text)} is invalid. Use a whole number from 1, or "latest".`;
+  const why = `Version ${JSON.stringify(text)} is invalid. Use a positive integer or "latest".`;
   throw new BarnabasError('INVALID_REQUEST', why, { registryCode: 42202 });
 }
 

@@ -55,10 +55,10 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.go('');
     const tile = (title: string) => page.locator('.tile').filter({ hasText: title });
     await tile('Busiest topics').getByRole('link', { name: BIG }).waitFor();
-    await tile('Changed lately').getByText('created with 6 partitions').waitFor();
+    await tile('Recent changes').getByText('created with 6 partitions').waitFor();
     // Brokers look at groups every half minute; the page asks every ten seconds.
-    await tile('Furthest behind').getByText(HTML).waitFor({ timeout: 60_000 });
-    const chart = page.getByRole('img', { name: /^Records\. written: / });
+    await tile('Highest consumer lag').getByText(HTML).waitFor({ timeout: 60_000 });
+    const chart = page.getByRole('img', { name: /^Records\. produced: / });
     await chart.press('End');
     await page.locator('.tip:not([hidden])').getByText('UTC').waitFor();
   },
@@ -67,11 +67,11 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const { page } = visitor;
     await visitor.go('topics');
     await visitor.button('Create topic').click();
-    await visitor.send({ Name: 'made', Partitions: '2', 'Other settings': 'retention.ms=1m' }, 'Create');
+    await visitor.send({ Name: 'made', Partitions: '2', 'Other configuration': 'retention.ms=1m' }, 'Create');
     await page.getByRole('heading', { name: 'made' }).waitFor();
     await visitor.sees('1m (60000)');
     await visitor.button('Add partitions').click();
-    await visitor.send({ 'Partitions in total': '3' }, 'Add');
+    await visitor.send({ 'Total partitions': '3' }, 'Add');
     await visitor.sees('3 of 3');
     await page.getByLabel('Filter by name').fill('retention.ms');
     await page
@@ -90,7 +90,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   async 'produces, finds and deletes records'({ visitor }) {
     const { page } = visitor;
     await visitor.go('messages/made');
-    await visitor.sees('There are no records here.');
+    await visitor.sees('There are no records in this range.');
     await visitor.button('Produce').click();
     await visitor.send(
       { Key: HTML, Value: `{"text": "${HTML}"}`, Headers: `${HTML.replace('=', ' ')}=${HTML}` },
@@ -110,7 +110,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.button('Delete records').click();
     await visitor.send({ 'Type made to confirm': 'made' }, 'Delete records');
     await visitor.go('messages/made');
-    await visitor.sees('There are no records here.');
+    await visitor.sees('There are no records in this range.');
     await visitor.go('topic/made');
     await visitor.button('Delete topic').click();
     await visitor.send({ 'Type made to confirm': 'made' }, 'Delete topic');
@@ -120,7 +120,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   async 'saves records for spreadsheets and programs'({ visitor }) {
     const { page } = visitor;
     await visitor.go('messages/orders?limit=500&order=oldest');
-    await page.getByText('That is all.').waitFor();
+    await page.getByText('Search complete.').waitFor();
     const csv = await visitor.save('CSV');
     assert.match(csv, /"headers","order","city","items"\r\n/);
     assert.match(csv, /,"'=1\+1","'@SUM\(1\)",/);
@@ -164,7 +164,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await where.fill("(city = 'Wien' OR citty = 'Brno') AND order < 1010");
     await visitor.button('Search').click();
     await page.getByText(/^2 records;/).waitFor();
-    await visitor.sees('No record that was read has the field citty.');
+    await visitor.sees('None of the scanned records has the field citty.');
     await where.fill('city');
     await visitor.button('Search').click();
     await page.getByRole('alert').getByText('is not a condition').waitFor();
@@ -179,7 +179,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.sees('10:00:00.000');
     await page.locator('.opener').click();
     await page.locator('.json-number').getByText('12345678901234567890').waitFor();
-    await visitor.button('Fold array').click();
+    await visitor.button('Collapse array').click();
     await page.locator('.json-text').waitFor({ state: 'hidden' });
     // The browser is in Prague. The link's time is still UTC, and typed times are local.
     await page.getByLabel('Local time').check();
@@ -221,14 +221,14 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.getByText('Stopped. 0 records.').waitFor();
     await visitor.button('Search').click();
     // To its end: that takes as long as there are records.
-    await page.getByText('That is all.').waitFor({ timeout: 30_000 + settings.records / 50 });
-    await visitor.sees('No record matches.');
+    await page.getByText('Search complete.').waitFor({ timeout: 30_000 + settings.records / 50 });
+    await visitor.sees('No records match the filters.');
   },
 
   async 'shows records as they are written'({ visitor, cluster }) {
     const { page } = visitor;
     await visitor.go('messages/lines');
-    await page.getByText('That is all.').waitFor();
+    await page.getByText('Search complete.').waitFor();
     await visitor.button('Live').click();
     await cluster.client.producer().send({ topic: 'lines', value: 'just written' });
     await visitor.sees('just written');
@@ -243,7 +243,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.sees('No consumer is running, and');
     await visitor.button('Reset offsets').click();
     const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Go on at').selectOption('latest');
+    await dialog.getByLabel('Reset to').selectOption('latest');
     await dialog.getByRole('button', { name: 'Preview' }).click();
     await visitor.send({ [`Type ${HTML} to confirm`]: HTML }, 'Reset offsets');
     await page.locator('.cards').getByText('0 s').waitFor();
@@ -267,7 +267,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.page.locator('.cards').getByText('Dead letters').waitFor();
     await visitor.button('Redrive dead letters').click();
     await visitor.send({}, 'Redrive');
-    await visitor.sees('Sent back: 3 records.');
+    await visitor.sees('Sent 3 records back.');
   },
 
   async 'manages connectors'({ visitor }) {
@@ -297,13 +297,13 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.getByRole('cell', { name: 'clara', exact: true }).waitFor();
     await visitor.sees(HTML);
     for (const operation of ['READ', 'DESCRIBE_CONFIGS']) {
-      await visitor.button('Add rule').click();
-      const rule = { Principal: 'User:ann', Operation: operation, Name: 'orders' };
+      await visitor.button('Add ACL').click();
+      const rule = { Principal: 'User:ann', Operation: operation, 'Resource name': 'orders' };
       await visitor.send(rule, 'Add');
       await page.getByRole('row', { name: new RegExp(`ann allow ${operation} `) }).waitFor();
     }
     await visitor.button('Set quota').click();
-    await visitor.send({ 'Client id': 'etl', 'Bytes written a second': '5kB' }, 'Save');
+    await visitor.send({ 'Client ID': 'etl', 'Produced bytes per second': '5kB' }, 'Save');
     await visitor.sees('5,000');
     await visitor.go('transactions');
     await visitor.sees('payments-1');

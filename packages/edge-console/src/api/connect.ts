@@ -110,20 +110,20 @@ async function call({ connect }: CallerView, method: string, path: string, body?
   } catch (error) {
     const { cause = error } = error as Error;
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', `no Connect worker answers at ${url}: ${why}`);
+    throw new BarnabasError('BROKER_NOT_AVAILABLE', `Cannot reach a Connect worker at ${url}: ${why}`);
   }
   if (response.status === 401) {
-    const what = login === undefined ? 'ask for a user and a password' : 'refuse the user and password';
+    const what = login === undefined ? 'require a user name and password' : 'rejected the user name and password';
     throw new BarnabasError(
       'BROKER_NOT_AVAILABLE',
-      `the Connect workers at ${url} ${what}: set console.connect.basic.auth.user.info of this gateway`,
+      `The Connect workers at ${url} ${what}. Set console.connect.basic.auth.user.info on this gateway.`,
     );
   }
   const text = await response.text();
   const answer = parse(text);
   if (response.ok) return answer ?? {};
-  const { message = `it answered ${response.status}` } = (answer ?? {}) as { readonly message?: string };
-  throw new BarnabasError(errorOf(response.status), `Connect: ${message}`);
+  const { message = `HTTP status ${response.status}` } = (answer ?? {}) as { readonly message?: string };
+  throw new BarnabasError(errorOf(response.status), `Connect request failed: ${message}`);
 }
 
 function parse(text: string): unknown {

@@ -29,7 +29,7 @@ const partitionOf = z.strictObject({ topic: z.string().min(1), partition: z.int(
 const typedTime = z
   .string()
   .transform((text) => parseMoment(text.trim(), Date.now()))
-  .pipe(z.number({ error: `must be a time: ${TIME_FORMS}, or -1h30m for that long ago` }));
+  .pipe(z.number({ error: `must be a time: ${TIME_FORMS}, or a relative time such as -1h30m` }));
 const target = z.discriminatedUnion('to', [
   z.strictObject({ to: z.enum(['earliest', 'latest']) }),
   z.strictObject({ to: z.literal('offset'), offset: z.int().min(0) }),
@@ -77,7 +77,7 @@ const sumOf = (partitions: readonly { readonly lag: number | undefined }[]) =>
 async function group(view: CallerView, id: string) {
   const now = view.client.router.environment.clock.now();
   const [[found], history] = await Promise.all([view.client.admin().groupLag([id]), part(progressOf(view, id, now))]);
-  if (found === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no group ${id}`);
+  if (found === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `Group ${id} does not exist`);
   const partitions = found.partitions.map(({ member, error, ...one }) => ({
     ...one,
     memberId: member?.memberId,
@@ -149,7 +149,10 @@ async function planReset(
     .filter(isWanted)
     .map(({ topic: name, partition }) => ({ topic: name, partition }));
   if (wanted.length === 0) {
-    throw new BarnabasError('INVALID_REQUEST', `group ${id} has committed no such offsets: choose a topic`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Group ${id} has no committed offsets that match the selection. Specify a topic.`,
+    );
   }
   const ask = async (spec: OffsetSpec) =>
     (await admin.listOffsets(wanted.map((one) => ({ ...one, spec })))).map(({ offset }) => offset);

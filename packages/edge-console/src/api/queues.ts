@@ -51,7 +51,7 @@ function depthOf(described: ShareGroupDescription | undefined) {
 
 async function queue(admin: Admin, groupId: string) {
   const [found] = await admin.shareGroups().describe([groupId]);
-  if (found === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no share group ${groupId}`);
+  if (found === undefined) throw new BarnabasError('GROUP_ID_NOT_FOUND', `Share group ${groupId} does not exist`);
   const { deadLetterTopic } = found;
   const deadLetters = deadLetterTopic === '' ? undefined : await part(lettersOf(admin, groupId, deadLetterTopic));
   return { ...found, deadLetters };

@@ -45,7 +45,7 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
 /** Text, or bytes in hexadecimal; null is Kafka's null. */
 const bytes = z.union([
   z.strictObject({ text: z.string() }),
-  z.strictObject({ hex: z.string().regex(/^([0-9a-f]{2})*$/i, 'hexadecimal digits come in pairs') }),
+  z.strictObject({ hex: z.string().regex(/^([0-9a-f]{2})*$/i, 'must be an even number of hexadecimal digits') }),
   z.null(),
 ]);
 const WRITE_MS = 10_000;
@@ -72,7 +72,8 @@ export const changes: Readonly<Record<string, Change>> = {
         entries: [{ topic, partition, payload }],
       });
       const [result] = (await log.produce(request, { timeoutMs: WRITE_MS })).results;
-      if (result === undefined) throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the gateway left out its answer');
+      if (result === undefined)
+        throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The gateway returned no result for the record');
       if (result.error !== undefined) throw errorFromProto(result.error);
       return { partition: result.partition, offset: result.baseOffset };
     },

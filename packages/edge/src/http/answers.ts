@@ -17,7 +17,7 @@ export async function readBody(
   let size = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > maxBytes) throw new BarnabasError(refusal, `the request has more than ${maxBytes} bytes`);
+    if (size > maxBytes) throw new BarnabasError(refusal, `The request exceeds the limit of ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
@@ -30,7 +30,7 @@ export function textOf(body: Buffer): string {
   } catch (error) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `the body is no text: ${error instanceof Error ? error.message : String(error)}`,
+      `The request body is not valid text: ${error instanceof Error ? error.message : String(error)}`,
     );
   }
 }
@@ -40,7 +40,7 @@ export function jsonOf(body: Buffer): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'the request is no JSON');
+    throw new BarnabasError('INVALID_REQUEST', 'The request body is not valid JSON');
   }
 }
 

@@ -30,7 +30,9 @@ export class OriginGuard {
     if (method !== 'POST') return;
     const isJson = /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
     if (!isJson || headers[OWN_HEADER] === undefined) {
-      throw refused(`a change needs the headers "content-type: application/json" and "${OWN_HEADER}: 1"`);
+      throw refused(
+        `A request that makes changes requires the headers "content-type: application/json" and "${OWN_HEADER}: 1"`,
+      );
     }
   }
 
@@ -38,7 +40,7 @@ export class OriginGuard {
   checkSite({ headers, socket }: IncomingMessage, isPage = false): void {
     const host = hostOf(headers.host ?? '');
     if (!this.#hosts.has(host) && isIP(host) === 0 && !isCertified(host, socket)) {
-      throw refused(`nothing is served here as ${JSON.stringify(host)}: name it in console.allowed.hosts`);
+      throw refused(`Host ${JSON.stringify(host)} is not allowed. Add it to console.allowed.hosts.`);
     }
     const site = headers['sec-fetch-site'];
     const isOwn = site === undefined || site === 'same-origin' || site === 'none';
@@ -50,7 +52,7 @@ export class OriginGuard {
       (URL.canParse(origin) &&
         new URL(origin).host === headers.host &&
         !(origin.startsWith('http:') && (socket as Partial<TLSSocket>).encrypted === true));
-    if (!(isOwn || isLink) || !isSameOrigin) throw refused('requests of other sites are not answered');
+    if (!(isOwn || isLink) || !isSameOrigin) throw refused('Cross-origin requests are not allowed');
   }
 }
 

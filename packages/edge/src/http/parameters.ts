@@ -11,9 +11,9 @@ export class Parameters {
   /** An empty text counts as absent: a form sends it for a field that was not filled in. */
   optional(name: string): string | undefined {
     const values = this.given.getAll(name);
-    if (values.length > 1) throw illegal(`${name} is given more than once`);
+    if (values.length > 1) throw illegal(`${name} is specified more than once`);
     const [value = ''] = values;
-    if (value.length > MAX_TEXT) throw illegal(`${name} has more than ${MAX_TEXT} characters`);
+    if (value.length > MAX_TEXT) throw illegal(`${name} exceeds the limit of ${MAX_TEXT} characters`);
     return value === '' ? undefined : value;
   }
 
@@ -27,7 +27,7 @@ export class Parameters {
     const value = this.optional(name);
     if (value === undefined) return undefined;
     const number = /^\d{1,16}$/.test(value) ? Number(value) : Number.NaN;
-    if (!(number <= max)) throw illegal(`${name} must be a whole number from 0 to ${max}`);
+    if (!(number <= max)) throw illegal(`${name} must be an integer from 0 to ${max}`);
     return number;
   }
 
@@ -36,7 +36,7 @@ export class Parameters {
     const value = this.optional(name);
     const ms = value === undefined ? undefined : parseMoment(value, Date.now());
     if (value !== undefined && ms === undefined)
-      throw illegal(`${name} must be a time: ${TIME_FORMS}, or -1h30m for that long ago`);
+      throw illegal(`${name} must be a time: ${TIME_FORMS}, or a relative time such as -1h30m`);
     return ms;
   }
 
@@ -55,7 +55,7 @@ export class Parameters {
 
   /** A JSON array of texts. */
   names(name: string, max: number): readonly string[] {
-    const refuse = () => illegal(`${name} must be a JSON array of at most ${max} texts`);
+    const refuse = () => illegal(`${name} must be a JSON array of at most ${max} strings`);
     let value: unknown;
     try {
       value = JSON.parse(this.text(name));
