@@ -1,6 +1,6 @@
 apiVersion: v2
 name: barnabas
-description: A distributed commit log with Kafka's model and guarantees, spoken over gRPC
+description: A distributed commit log with Kafka's model and guarantees, served over gRPC
 type: application
 version: 0.1.0
 appVersion: 0.1.0

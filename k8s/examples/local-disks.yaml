@@ -1,4 +1,4 @@
-# Brokers on machines with several local disks: a volume on each.
+# Brokers on machines with several local disks, with one volume per disk.
 broker:
   disks: 4
   storage: 1Ti

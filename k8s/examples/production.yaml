@@ -1,6 +1,6 @@
-# Five brokers over three zones, with TLS, passwords, access rules, monitoring, workers of Connect, topics and users as custom
-# resources, and clients outside of Kubernetes.
-# Needs cert-manager with an Issuer "barnabas-ca", the Prometheus Operator, and a Secret:
+# Five brokers across three zones, with TLS, passwords, ACLs, monitoring, Connect workers, topics and users as custom
+# resources, and clients outside Kubernetes.
+# Requires cert-manager with an Issuer "barnabas-ca", the Prometheus Operator, and a Secret:
 #   kubectl create secret generic barnabas-users --from-literal=users=admin:SECRET
 tls:
   enabled: true
@@ -33,7 +33,7 @@ broker:
     enabled: true
     type: LoadBalancer
     domain: example.com
-  # For programs with Kafka clients.
+  # For applications that use Kafka clients.
   kafka: { enabled: true, external: true }
 
 gateway:

@@ -7,12 +7,12 @@ const { KUBERNETES_API = 'https://kubernetes.default.svc', NODE_NAME, NODE_LABEL
 async function main() {
   const authorization = `Bearer ${readFileSync(`${TOKEN_DIR}/token`, 'utf8')}`;
   const answer = await fetch(`${KUBERNETES_API}/api/v1/nodes/${NODE_NAME}`, { headers: { authorization } });
-  if (!answer.ok) throw new Error(`Kubernetes does not tell the labels of ${NODE_NAME}: ${answer.status} ${await answer.text()}`);
+  if (!answer.ok) throw new Error(`Failed to read the labels of Kubernetes node ${NODE_NAME}: ${answer.status} ${await answer.text()}`);
   const { metadata } = await answer.json();
   const rack = metadata.labels?.[NODE_LABEL];
-  if (!rack) throw new Error(`machine ${NODE_NAME} has no label ${NODE_LABEL}: set one, or leave broker.rackFromNodeLabel empty`);
+  if (!rack) throw new Error(`Kubernetes node ${NODE_NAME} has no label ${NODE_LABEL}. Add the label, or leave broker.rackFromNodeLabel empty.`);
   writeFileSync(OUT, rack);
-  console.log(`the rack of this broker is ${rack}`);
+  console.log(`The rack of this broker is ${rack}`);
 }
 
 main().catch((error) => {

@@ -7,4 +7,4 @@ echo "hello from helm test" | barnabas produce "$topic"
 barnabas consume "$topic" --from-beginning --max-messages 1 --timeout-ms 20000 | grep -q "hello from helm test"
 barnabas topics delete "$topic"
 if [ -n "${BARNABAS_CONNECT_URL:-}" ]; then barnabas connect plugins | grep -q FileSourceConnector; fi
-echo "the cluster takes records and gives them back"
+echo "Produced a record and consumed it successfully"

@@ -42,7 +42,7 @@ ready has been taken in by its controllers. A controller with an empty disk then
 */}}
 {{- define "barnabas.founders" -}}
 {{- if gt (int .Values.controller.founders) (int .Values.controller.replicas) -}}
-{{- fail "controller.founders must not exceed controller.replicas: the first voters must run" -}}
+{{- fail "controller.founders must not exceed controller.replicas, because all initial voters must be running" -}}
 {{- end -}}
 {{- $brokers := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-broker" (include "barnabas.name" .)) | default dict -}}
 {{- if not (dig "status" "readyReplicas" 0 $brokers) -}}
@@ -118,7 +118,7 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- define "barnabas.tlsSecret" -}}
 {{- if .Values.tls.secretName -}}{{ .Values.tls.secretName }}
 {{- else if .Values.tls.certManager.enabled -}}{{ include "barnabas.name" . }}-tls
-{{- else -}}{{ fail "tls.enabled needs tls.secretName or tls.certManager.enabled" }}
+{{- else -}}{{ fail "tls.enabled requires tls.secretName or tls.certManager.enabled" }}
 {{- end -}}
 {{- end -}}
 
@@ -126,9 +126,9 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- define "barnabas.clientsCa" -}}
 {{- $certificates := .Values.auth.certificates | default dict -}}
 {{- if $certificates.enabled -}}
-{{- if not .Values.auth.enabled -}}{{ fail "auth.certificates needs auth.enabled, whose first user is the administrator" }}{{- end -}}
-{{- if eq .Values.tls.clientAuth "required" -}}{{ fail "auth.certificates needs tls.clientAuth none or requested: others log in by password" }}{{- end -}}
-{{- if and (not $certificates.caSecret) (not .Values.operator.enabled) -}}{{ fail "auth.certificates needs operator.enabled, which issues them, or auth.certificates.caSecret" }}{{- end -}}
+{{- if not .Values.auth.enabled -}}{{ fail "auth.certificates requires auth.enabled, whose first user is the administrator" }}{{- end -}}
+{{- if eq .Values.tls.clientAuth "required" -}}{{ fail "auth.certificates requires tls.clientAuth to be none or requested, because other users authenticate with a password" }}{{- end -}}
+{{- if and (not $certificates.caSecret) (not .Values.operator.enabled) -}}{{ fail "auth.certificates requires either operator.enabled, so that the operator issues the certificates, or auth.certificates.caSecret" }}{{- end -}}
 {{- $certificates.caSecret | default (printf "%s-clients-ca" (include "barnabas.name" .)) -}}
 {{- end -}}
 {{- end -}}
@@ -163,7 +163,7 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $_ := set $own "listener.name.controller.ssl.client.auth" "required" -}}
 {{- end -}}
 {{- if $values.auth.enabled -}}
-{{- if not $values.tls.enabled -}}{{ fail "auth.enabled needs tls.enabled: passwords must not travel in plain text" }}{{- end -}}
+{{- if not $values.tls.enabled -}}{{ fail "auth.enabled requires tls.enabled, so that passwords are not sent in plain text" }}{{- end -}}
 {{- $_ := set $own "sasl.enabled.mechanisms" $values.auth.mechanisms -}}
 {{- if $values.auth.authorizer -}}
 {{- $_ := set $own "authorizer.class.name" "StandardAuthorizer" -}}
@@ -178,7 +178,7 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- end -}}
 {{- end -}}
 {{- if and (eq .role "gateway") $values.gateway.keda.caSecret -}}
-{{- if not $values.tls.enabled -}}{{ fail "gateway.keda.caSecret needs tls.enabled: certificates travel by TLS" }}{{- end -}}
+{{- if not $values.tls.enabled -}}{{ fail "gateway.keda.caSecret requires tls.enabled, because KEDA authenticates with a TLS client certificate" }}{{- end -}}
 {{- $_ := set $own "listener.security.protocol.map" (printf "%s,KEDA:SSL" (index $own "listener.security.protocol.map")) -}}
 {{- $_ := set $own "listener.name.keda.ssl.client.auth" "required" -}}
 {{- $_ := set $own "listener.name.keda.ssl.truststore.location" "/etc/barnabas-keda/ca.crt" -}}

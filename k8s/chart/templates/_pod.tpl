@@ -111,7 +111,7 @@ spec:
         - name: BARNABAS_BARNABAS_SASL_PLAIN_USERS
           valueFrom:
             secretKeyRef:
-              name: {{ required "auth.enabled needs auth.secretName" $root.Values.auth.secretName }}
+              name: {{ required "auth.enabled requires auth.secretName" $root.Values.auth.secretName }}
               key: users
         {{- end }}
         {{- if $encrypts }}

@@ -69,7 +69,7 @@ spec:
   privateKey: { rotationPolicy: Always }
   usages: [server auth, client auth]
   issuerRef:
-    {{- required "tls.certManager.issuerRef" .Values.tls.certManager.issuerRef | toYaml | nindent 4 }}
+    {{- required "tls.certManager.enabled requires tls.certManager.issuerRef" .Values.tls.certManager.issuerRef | toYaml | nindent 4 }}
   dnsNames:
     {{- range $role := list "broker" "controller" }}
     - "*.{{ $name }}-{{ $role }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}"

@@ -42,7 +42,7 @@ kafka{{ $suffix }}: {{ add 9092 $index }}
 {{- if not .root.Values.broker.kafka.external -}}
 {{- printf "$(POD_NAME).%s.%s.svc.%s" .name .root.Release.Namespace .root.Values.clusterDomain -}}
 {{- else if or (not $external.enabled) (eq $external.type "Ingress") -}}
-{{- fail "broker.kafka.external needs broker.external.enabled, and a type other than Ingress, which has no way for Kafka's clients" -}}
+{{- fail "broker.kafka.external requires broker.external.enabled and a broker.external.type other than Ingress, because an Ingress cannot route Kafka clients" -}}
 {{- else if eq $external.type "LoadBalancer" -}}
 {{- printf "$(POD_NAME).%s" $external.domain -}}
 {{- end -}}
@@ -60,10 +60,10 @@ kafka{{ $suffix }}: {{ add 9092 $index }}
 {{- if $external.enabled -}}
 {{- $listeners = append $listeners (printf "EXTERNAL://[::]:%s" (include "barnabas.externalPort" .root)) -}}
 {{- if and (gt (int (include "barnabas.perPod" .root)) 1) (ne $external.type "LoadBalancer") -}}
-{{- fail "broker.perPod above 1 needs broker.external.type=LoadBalancer: others have one port for each pod" -}}
+{{- fail "broker.perPod greater than 1 requires broker.external.type=LoadBalancer, because the other types expose only one port per pod" -}}
 {{- end -}}
 {{- if ne $external.type "NodePort" -}}
-{{- $domain := required "broker.external.domain: clients outside need a name for each broker" $external.domain -}}
+{{- $domain := required "broker.external.domain is required, because external clients need a DNS name for each broker" $external.domain -}}
 {{- $advertised = append $advertised (printf "EXTERNAL://$(POD_NAME).%s:%d" $domain (int $external.port)) -}}
 {{- end -}}
 {{- end -}}

@@ -10,8 +10,8 @@
 {{- $name := include "barnabas.name" . }}
 {{- $place := dict "root" . "role" "all-in-one" "name" $name }}
 {{- $selector := include "barnabas.selector" $place }}
-{{- if or .Values.tls.enabled .Values.auth.enabled }}{{ fail "tls and auth are for mode cluster" }}{{ end }}
-{{- if .Values.postgres.enabled }}{{ fail "postgres.enabled needs mode=cluster" }}{{ end }}
+{{- if or .Values.tls.enabled .Values.auth.enabled }}{{ fail "tls.enabled and auth.enabled require mode=cluster" }}{{ end }}
+{{- if .Values.postgres.enabled }}{{ fail "postgres.enabled requires mode=cluster" }}{{ end }}
 apiVersion: v1
 kind: Service
 metadata:

@@ -4,10 +4,10 @@
 {{- $name := printf "%s-gateway" (include "barnabas.name" .) }}
 {{- $selector := include "barnabas.selector" (dict "root" . "role" "gateway") }}
 {{- if and (or $ingress.enabled $route.enabled) (ne .Values.mode "cluster") }}
-{{- fail "gateway.ingress and gateway.grpcRoute need mode=cluster" }}
+{{- fail "gateway.ingress and gateway.grpcRoute require mode=cluster" }}
 {{- end }}
 {{- if $ingress.enabled }}
-{{- $host := required "gateway.ingress.enabled needs gateway.ingress.host" $ingress.host }}
+{{- $host := required "gateway.ingress.enabled requires gateway.ingress.host" $ingress.host }}
 {{- $controller := $ingress.controller | default "nginx" }}
 {{- $annotations := dict }}
 {{- if eq $controller "nginx" }}
@@ -53,7 +53,7 @@ spec:
 ---
 {{- end }}
 {{- if $route.enabled }}
-{{- if not $route.parentRefs }}{{ fail "gateway.grpcRoute.enabled needs gateway.grpcRoute.parentRefs: the Gateway to attach to" }}{{ end }}
+{{- if not $route.parentRefs }}{{ fail "gateway.grpcRoute.enabled requires gateway.grpcRoute.parentRefs, which names the Gateway to attach to" }}{{ end }}
 apiVersion: gateway.networking.k8s.io/v1
 kind: GRPCRoute
 metadata:

@@ -6,7 +6,7 @@ own: they are a StatefulSet, apart from the gateways that share one. Their numbe
 {{- $external := .root.Values.kafka.external -}}
 {{- $own := printf "$(POD_NAME).%s.%s.svc.%s:9092" .name .root.Release.Namespace .root.Values.clusterDomain -}}
 {{- if $external.enabled -}}
-{{- $domain := required "kafka.external.domain: clients outside need a name for each gateway" $external.domain -}}
+{{- $domain := required "kafka.external.domain is required, because external clients need a DNS name for each gateway" $external.domain -}}
 {{- $own = printf "$(POD_NAME).%s:%d" $domain (int $external.port) -}}
 {{- end -}}
 - name: POD_NAME
@@ -22,7 +22,7 @@ own: they are a StatefulSet, apart from the gateways that share one. Their numbe
   value: {{ $own }}
 {{- end -}}
 {{- if .Values.kafka.enabled }}
-{{- if ne .Values.mode "cluster" }}{{ fail "kafka.enabled needs mode=cluster" }}{{ end }}
+{{- if ne .Values.mode "cluster" }}{{ fail "kafka.enabled requires mode=cluster" }}{{ end }}
 {{- $name := printf "%s-kafka" (include "barnabas.name" .) }}
 {{- $place := dict "root" . "role" "kafka" "name" $name }}
 {{- $selector := include "barnabas.selector" $place }}
