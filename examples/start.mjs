@@ -52,13 +52,13 @@ function pythonCommand() {
   const python = path.join(environment, 'bin', 'python');
   const run = (command, ...rest) => spawnSync(command, rest, { stdio: ['ignore', 'ignore', 'inherit'] }).status === 0;
   if (spawnSync(python, ['-c', 'import barnabas.v1.log_service_pb2']).status === 0) return python;
-  console.log('Installing the Python client, once');
+  console.log('Installing the Python client (first run only)');
   const pip = [python, '-m', 'pip', 'install', '--quiet'];
   const isInstalled =
     run('python3', '-m', 'venv', environment) &&
     run(...pip, 'grpcio-tools', 'setuptools>=77') &&
     run(...pip, '--no-build-isolation', path.join(root, 'clients', 'python'));
-  if (!isInstalled) console.log('This example needs Python 3 with venv and pip');
+  if (!isInstalled) console.log('This example requires Python 3 with venv and pip');
   return python;
 }
 

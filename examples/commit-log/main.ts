@@ -18,7 +18,7 @@ async function startPython(): Promise<{ readonly node: ChildProcess; readonly ad
   const program = path.join(__dirname, '..', 'node.py');
   const node = spawn(PYTHON, [program, bootstrap, disk], { stdio: ['ignore', 'pipe', 'inherit'] });
   for await (const address of createInterface({ input: node.stdout })) return { node, address };
-  throw new Error('the node in Python has ended: see above');
+  throw new Error('The Python node exited. See its output above.');
 }
 
 async function call(address: string, key: string, init?: RequestInit): Promise<string> {
@@ -36,18 +36,18 @@ async function main(): Promise<void> {
   let python = await startPython();
 
   const put = (body: string, headers = {}) => ({ method: 'PUT', body, headers });
-  console.log(`TypeScript: colour = green      ${await call(typescript, 'colour', put('green'))}`);
-  console.log(`Python:     colour?             ${await call(python.address, 'colour?after=0')}`);
-  console.log(`Python:     colour = blue       ${await call(python.address, 'colour', put('blue'))}`);
+  console.log(`TypeScript: set colour to green        ${await call(typescript, 'colour', put('green'))}`);
+  console.log(`Python:     get colour                 ${await call(python.address, 'colour?after=0')}`);
+  console.log(`Python:     set colour to blue         ${await call(python.address, 'colour', put('blue'))}`);
   const stale = put('red', { 'if-match': '"0"' });
-  console.log(`TypeScript: red in green's place ${await call(typescript, 'colour', stale)}`);
+  console.log(`TypeScript: set red if still green     ${await call(typescript, 'colour', stale)}`);
 
   python.node.kill();
   await once(python.node, 'exit');
   rmSync(disk, { recursive: true });
   python = await startPython();
-  console.log(`Python, without its old disk: colour? ${await call(python.address, 'colour?after=1')}`);
-  console.log(`The nodes serve at ${typescript} and ${python.address}, until Ctrl-C`);
+  console.log(`Python:     get colour after disk loss ${await call(python.address, 'colour?after=1')}`);
+  console.log(`The nodes are listening at ${typescript} and ${python.address}. Press Ctrl-C to stop.`);
 
   process.once('SIGINT', () => {
     python.node.kill();

@@ -56,7 +56,7 @@ def follow():
             if error.code() == grpc.StatusCode.OUT_OF_RANGE:  # another topic of this name
                 with moved:
                     disk.executescript("DELETE FROM kv; DELETE FROM position;")
-            print(f"following again: {error.details()}", file=sys.stderr)
+            print(f"Reconnecting after error: {error.details()}", file=sys.stderr)
             time.sleep(0.2)
 
 
@@ -74,7 +74,7 @@ class Node(BaseHTTPRequestHandler):
         after = int(parse_qs(url.query).get("after", ["-1"])[0])
         with moved:
             if not moved.wait_for(lambda: position() > after, timeout=30):
-                return self.reply(503, b"this node is behind\n")
+                return self.reply(503, b"this node has not caught up yet\n")
             row = disk.execute("SELECT value, version FROM kv WHERE key = ?", (unquote(url.path[1:]),)).fetchone()
         self.reply(404) if row is None else self.reply(200, *row)
 

@@ -26,6 +26,7 @@ export const receive =
 export const pick =
   (quantity: number, order: string): Command =>
   (item) => {
-    if (item.quantity < quantity) throw new Refusal(`order ${order} wants ${quantity}, and ${item.quantity} are left`);
+    if (item.quantity < quantity)
+      throw new Refusal(`order ${order} requests ${quantity}, but the stock is ${item.quantity}`);
     return [{ type: 'picked', quantity, order }];
   };

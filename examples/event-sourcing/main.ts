@@ -15,11 +15,11 @@ async function main(): Promise<void> {
     return `${response.status} ${(await response.text()).trim()}`;
   };
 
-  console.log(`10 bolts come in:        ${await call('/items/bolt/receive', { quantity: 10 })}`);
+  console.log(`Receive 10 bolts:        ${await call('/items/bolt/receive', { quantity: 10 })}`);
   const race = ['ann', 'bob'].map((order) => call('/items/bolt/pick', { quantity: 7, order }));
-  console.log(`ann and bob want 7 each: ${(await Promise.all(race)).join('\n                         ')}`);
-  console.log(`a report of all events:  ${await call('/report')}`);
-  console.log(`The warehouse is open at ${address}, until Ctrl-C`);
+  console.log(`ann and bob each want 7: ${(await Promise.all(race)).join('\n                         ')}`);
+  console.log(`Report from all events:  ${await call('/report')}`);
+  console.log(`The warehouse service is listening at ${address}. Press Ctrl-C to stop.`);
 
   process.once('SIGINT', () => {
     service.close();

@@ -16,7 +16,7 @@ export function makeService(client: BarnabasClient, warehouse: Warehouse): Serve
     if (place !== 'items' || id === '') return undefined;
     if (request.method === 'GET') return (await warehouse.load(id)).item;
     const { quantity, order = '' } = (await bodyOf(request)) as { quantity: number; order?: string };
-    if (!Number.isInteger(quantity) || quantity <= 0) throw new Refusal('quantity is a whole number above 0');
+    if (!Number.isInteger(quantity) || quantity <= 0) throw new Refusal('quantity must be a positive integer');
     if (action === 'receive') return warehouse.execute(id, receive(quantity));
     return action === 'pick' ? warehouse.execute(id, pick(quantity, order)) : undefined;
   };
@@ -25,7 +25,7 @@ export function makeService(client: BarnabasClient, warehouse: Warehouse): Serve
       response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`);
     };
     answer(request).then(
-      (result) => (result === undefined ? reply(404, { error: 'there is no such thing' }) : reply(200, result)),
+      (result) => (result === undefined ? reply(404, { error: 'not found' }) : reply(200, result)),
       (error: Error) => reply(error instanceof Refusal ? 409 : 500, { error: error.message }),
     );
   });
@@ -37,6 +37,6 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw new Refusal('the body is not JSON');
+    throw new Refusal('the body is not valid JSON');
   }
 }

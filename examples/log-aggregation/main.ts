@@ -54,7 +54,7 @@ async function main(): Promise<void> {
     console.log(`curl '${url}/?text=order+20+failed'`);
     console.log(await (await fetch(`${url}/?text=order+20+failed`)).text());
     console.log(`The archive is in ${path.join(data, 'archive')}: ${archived()[0]}`);
-    console.log(`Search at ${url}, until Ctrl-C`);
+    console.log(`Search the logs at ${url}. Press Ctrl-C to stop.`);
     await new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
   }
 

@@ -12,7 +12,7 @@ function badBank(): Bank {
   return async ({ card }) => {
     if (card === 'stolen') throw new RejectRecord('the card was stolen');
     opensAt ??= Date.now() + 1_000;
-    if (Date.now() < opensAt) throw new Error('the bank does not answer');
+    if (Date.now() < opensAt) throw new Error('the bank is not responding');
   };
 }
 
@@ -26,7 +26,7 @@ async function main(): Promise<void> {
 
   const page = makePage(client, QUEUES);
   await new Promise<void>((resolve) => page.listen(Number(process.env['PORT'] ?? 0), '127.0.0.1', resolve));
-  console.log(`The queues are shown at http://127.0.0.1:${(page.address() as AddressInfo).port}, until Ctrl-C`);
+  console.log(`View the queues at http://127.0.0.1:${(page.address() as AddressInfo).port}. Press Ctrl-C to stop.`);
 
   process.once('SIGINT', () => {
     page.close();

@@ -47,7 +47,7 @@ const redrive = (name) => fetch('/redrive/' + name, { method: 'POST' });
 const show = async () => {
   const queues = await (await fetch('/queues')).json();
   rows.innerHTML = queues.map((q) => '<tr><td>' + [q.name, q.depth, q.waiting, q.oldestSeconds + ' s', q.deadLetters].join('<td>') +
-    '<td>' + (q.deadLetters ? '<button onclick="redrive(\\'' + q.name + '\\')">send back</button>' : '')).join('');
+    '<td>' + (q.deadLetters ? '<button onclick="redrive(\\'' + q.name + '\\')">Redrive</button>' : '')).join('');
 };
 show(); setInterval(show, 1000);
 </script>`;

@@ -53,7 +53,7 @@ export class Shop {
         try {
           await bank(order);
         } catch (error) {
-          const next = error instanceof RejectRecord ? 'given up' : 'tried again later';
+          const next = error instanceof RejectRecord ? 'rejected' : 'will retry';
           say(`${order.id}: ${(error as Error).message}; ${next} (delivery ${record.deliveryCount})`);
           throw error;
         }
@@ -66,7 +66,7 @@ export class Shop {
     this.#shipping.process((record) => say(`${orderOf(record).id}: shipped`));
     this.#reminders.process((record) => {
       const { id, customer } = orderOf(record);
-      if (!this.#paid.has(id)) say(`${id}: ${customer} is reminded to pay`);
+      if (!this.#paid.has(id)) say(`${id}: sent a payment reminder to ${customer}`);
     });
   }
 }

@@ -49,7 +49,7 @@ export class Charts {
 const event = (update: Update): string => `data: ${JSON.stringify(update)}\n\n`;
 
 const PAGE = `<!doctype html>
-<title>Services by the minute</title>
+<title>Requests per minute by service</title>
 <style>
   body { font: 15px system-ui; margin: 2rem; max-width: 60rem }
   section { display: inline-block; margin: 0 2rem 1rem 0 }
@@ -57,8 +57,8 @@ const PAGE = `<!doctype html>
   rect { fill: #4a7fb5 } rect.errors { fill: #c0392b }
   .alert { color: #c0392b; font-weight: 600 }
 </style>
-<h1>Services by the minute</h1>
-<p>Requests, with those that failed in red.</p>
+<h1>Requests per minute by service</h1>
+<p>Failed requests are shown in red.</p>
 <main></main>
 <script>
   const services = new Map();

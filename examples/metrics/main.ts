@@ -32,7 +32,9 @@ async function main(): Promise<void> {
 
   const charts = new Charts();
   await new Promise<void>((resolve) => charts.server.listen(Number(process.env['PORT'] ?? 0), '127.0.0.1', resolve));
-  console.log(`charts: http://127.0.0.1:${(charts.server.address() as AddressInfo).port}, until Ctrl-C`);
+  console.log(
+    `View the charts at http://127.0.0.1:${(charts.server.address() as AddressInfo).port}. Press Ctrl-C to stop.`,
+  );
   process.once('SIGINT', () => {
     charts.close();
     for (const child of children) if (child.connected) child.disconnect();

@@ -48,7 +48,7 @@ function addSample(_service: string, sample: Sample, minute: Minute): Minute {
   };
 }
 
-/** Says once that a service fails, and once that it is well again. */
+/** Emits one alert when a service starts failing, and one when it recovers. */
 class ErrorAlerts implements Processor<string, Minute, string, string> {
   #context: ProcessorContext<string, string> | undefined;
 
@@ -63,7 +63,7 @@ class ErrorAlerts implements Processor<string, Minute, string, string> {
     const [was, is] = [raised?.get(record.key) === 'yes', errors / requests > ERROR_RATE];
     if (was === is) return;
     raised?.put(record.key, is ? 'yes' : 'no', record.timestamp);
-    const rate = `${Math.round((100 * errors) / requests)} % of its requests fail`;
-    this.#context?.forward(record.withValue(is ? rate : 'is well again'));
+    const rate = `${Math.round((100 * errors) / requests)}% of requests are failing`;
+    this.#context?.forward(record.withValue(is ? rate : 'recovered'));
   }
 }

@@ -63,7 +63,7 @@ async function main(): Promise<void> {
     }
     const { title, link } = JSON.parse(text) as NewsArticle;
     const reader = READERS[title];
-    console.log(`new: ${title}${reader === undefined ? '' : ` (${reader} reads it)`}`);
+    console.log(`new: ${title}${reader === undefined ? '' : ` (read by ${reader})`}`);
     if (reader !== undefined) await producer.send({ topic: 'reads', key: reader, value: link });
   }
 }

@@ -12,11 +12,14 @@
 const MOST_PARTITIONS = 48;
 
 exports.validate = ({ topic, numPartitions, configs }) => {
-  if (!/^[a-z0-9-]+\.[a-z0-9.-]+$/.test(topic)) throw new Error(`${topic}: name the topic <team>.<name>`);
+  if (!/^[a-z0-9-]+\.[a-z0-9.-]+$/.test(topic))
+    throw new Error(`${topic}: the topic name must have the form <team>.<name>`);
   if (numPartitions > MOST_PARTITIONS) {
-    throw new Error(`${topic}: ${numPartitions} partitions are more than ${MOST_PARTITIONS}: ask the platform team`);
+    throw new Error(
+      `${topic}: ${numPartitions} partitions exceed the limit of ${MOST_PARTITIONS}. Ask the platform team.`,
+    );
   }
   if (configs['cleanup.policy'] !== 'compact' && configs['retention.ms'] === undefined) {
-    throw new Error(`${topic}: say how long its records are kept (retention.ms)`);
+    throw new Error(`${topic}: set retention.ms to specify how long records are retained`);
   }
 };

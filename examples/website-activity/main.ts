@@ -44,11 +44,11 @@ async function main(): Promise<void> {
   process.once('SIGINT', () => stop.abort());
   const sales = await allSales(path.join(data, 'archive'), stop.signal);
   if (sales !== undefined) {
-    console.log('The last five minutes:');
+    console.log('Activity in the last five minutes:');
     console.table(counts.top().slice(0, 5));
-    console.log('Sales, from the files of the archive:');
+    console.log('Sales, computed from the archived files:');
     console.table(sales);
-    console.log(`The shop is open at ${url}, and its counts at ${url}/live, until Ctrl-C`);
+    console.log(`The shop is at ${url} and its live counts are at ${url}/live. Press Ctrl-C to stop.`);
     await new Promise((resolve) => stop.signal.addEventListener('abort', resolve));
   }
 

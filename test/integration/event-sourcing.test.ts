@@ -24,7 +24,7 @@ test('of orders that race as many are served as there is stock, and the report a
   );
   const outcomes = await Promise.all(orders);
   expect(outcomes.filter((outcome) => outcome === 'served')).toHaveLength(10);
-  expect(new Set(outcomes)).toEqual(new Set(['served', 'one wants 1, and 0 are left']));
+  expect(new Set(outcomes)).toEqual(new Set(['served', 'one requests 1, but the stock is 0']));
   // From a snapshot by now: few events are read after it.
   const { item, events } = await (await Warehouse.open(client)).load('bolt');
   expect(item).toEqual({ quantity: 0 });

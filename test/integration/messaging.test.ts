@@ -18,15 +18,15 @@ test('payments are tried again, a stolen card is a dead letter, and who has not 
   let charges = 0;
   const bank = async ({ card }: { readonly card: string }): Promise<void> => {
     if (card === 'stolen') throw new RejectRecord('the card was stolen');
-    if (++charges === 1) throw new Error('the bank does not answer');
+    if (++charges === 1) throw new Error('the bank is not responding');
   };
   const shop = new Shop(client, { bank, say: (text) => void said.push(text), reminderMs: 50 });
   shop.work();
   await shop.order({ id: 'order-1', customer: 'ann', amount: 30, card: 'good' });
   await shop.order({ id: 'order-2', customer: 'bob', amount: 12, card: 'stolen' });
   const has = (text: string): boolean => said.includes(text);
-  await until(async () => has('order-1: shipped') && has('order-2: bob is reminded to pay'));
-  expect(said).toContain('order-1: the bank does not answer; tried again later (delivery 1)');
+  await until(async () => has('order-1: shipped') && has('order-2: sent a payment reminder to bob'));
+  expect(said).toContain('order-1: the bank is not responding; will retry (delivery 1)');
   expect(said.indexOf('order-1: paid by ann')).toBeLessThan(said.indexOf('order-1: shipped'));
   await until(async () => (await stateOf(client, 'payments')).depth === 0);
   expect(await stateOf(client, 'payments')).toMatchObject({ depth: 0, waiting: 0, deadLetters: 1 });

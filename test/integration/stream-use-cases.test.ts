@@ -75,8 +75,8 @@ test('metrics: minutes of each service, with an alert when its requests fail and
   expect(shown[1]).toEqual(['mail@0', { samples: 2, cpuPercent: 2, memoryMb: 50, requests: 40, errors: 0 }]);
   expect(shown.at(-1)?.[0]).toBe('checkout@60000');
   expect(driver.createOutputTopic('alerts').readKeyValuesToList()).toEqual([
-    ['checkout', '33 % of its requests fail'],
-    ['checkout', 'is well again'],
+    ['checkout', '33% of requests are failing'],
+    ['checkout', 'recovered'],
   ]);
 });
 

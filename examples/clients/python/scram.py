@@ -29,7 +29,7 @@ with connect(address) as channel:
     challenge = node.Authenticate(request)
     all_nonces, salt, iterations = (part[2:] for part in challenge.message.split(","))
     if not all_nonces.startswith(nonce) or not 4096 <= int(iterations) <= 16384:
-        sys.exit("this is no node that can be trusted")
+        sys.exit("The server's SCRAM challenge has an invalid nonce or iteration count")
     salted = hashlib.pbkdf2_hmac(HASH, password.encode(), base64.b64decode(salt), int(iterations))
     key = sign(salted, "Client Key")
     final = f"c=biws,r={all_nonces}"
@@ -38,5 +38,5 @@ with connect(address) as channel:
     request.message, request.state = f"{final},p={base64.b64encode(proof).decode()}", challenge.state
     answer = node.Authenticate(request)
     if answer.message != "v=" + base64.b64encode(sign(sign(salted, "Server Key"), signed)).decode():
-        sys.exit("the node does not know the password: it is not the one it seems to be")
+        sys.exit("The server's SCRAM signature is invalid, so its identity cannot be verified")
     print(answer.token)

@@ -14,7 +14,7 @@ address, topic, group, *_ = [*sys.argv[1:], sys.argv[2]]
 
 def handle(job: barnabas.Record) -> None:
     if job.text.startswith("bad"):
-        raise ValueError("it is bad")
+        raise ValueError("invalid job")
     print(f"{job.partition} {job.offset} {job.text}\n", end="", flush=True)  # One write: handlers run in parallel.
 
 

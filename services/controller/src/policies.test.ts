@@ -26,12 +26,12 @@ test('a topic that a client asks for is judged with what the defaults have added
     return result?.error?.message ?? 'created';
   };
   const kept = { 'retention.ms': '1000' };
-  expect(create('orders', kept)).toMatch('orders: name the topic <team>.<name>');
+  expect(create('orders', kept)).toMatch('orders: the topic name must have the form <team>.<name>');
   expect(create('shop.orders')).toMatch('retention.ms');
-  expect(create('shop.orders', kept, 49)).toMatch('49 partitions are more than 48');
+  expect(create('shop.orders', kept, 49)).toMatch('49 partitions exceed the limit of 48');
   expect(create('shop.orders', kept)).toBe('created');
   const [auto] = core.run(core.topics.autoCreateTopics(core.image, ['clicks']));
-  expect(auto?.error?.message).toMatch('clicks: name the topic');
+  expect(auto?.error?.message).toMatch('clicks: the topic name');
 });
 
 test('a change of a configuration is judged by what it changes', async () => {

@@ -32,7 +32,7 @@ func main() {
 	}
 	err = client.Work(ctx, config, func(ctx context.Context, job *barnabas.Record) error {
 		if bytes.HasPrefix(job.Value, []byte("bad")) {
-			return errors.New("it is bad")
+			return errors.New("invalid job")
 		}
 		fmt.Println(job.Partition, job.Offset, string(job.Value))
 		return nil

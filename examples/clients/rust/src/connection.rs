@@ -24,7 +24,7 @@ pub fn login(mut request: Request<()>) -> Result<Request<()>, Status> {
         (_, Ok(login)) => format!("Basic {}", BASE64_STANDARD.encode(login)),
         _ => return Ok(request),
     };
-    let value = value.parse().map_err(|_| Status::invalid_argument("BARNABAS_TOKEN is no token"))?;
+    let value = value.parse().map_err(|_| Status::invalid_argument("BARNABAS_TOKEN is not a valid token"))?;
     request.metadata_mut().insert("authorization", value);
     Ok(request)
 }

@@ -25,7 +25,7 @@ public class Scram {
       var parts = Arrays.stream(challenge.getMessage().split(",")).map(part -> part.substring(2)).toList();
       var iterations = Integer.parseInt(parts.get(2));
       if (!parts.get(0).startsWith(nonce) || iterations < 4096 || iterations > 16384) {
-        throw new SecurityException("this is no node that can be trusted");
+        throw new SecurityException("The server's SCRAM challenge has an invalid nonce or iteration count");
       }
       var salt = Base64.getDecoder().decode(parts.get(1));
       var salted = SecretKeyFactory.getInstance("PBKDF2WithHmacSHA512")
@@ -39,7 +39,7 @@ public class Scram {
       var answer = node.authenticate(request.build());
       var expected = Base64.getEncoder().encodeToString(sign(sign(salted, "Server Key"), signed));
       if (!answer.getMessage().equals("v=" + expected)) {
-        throw new SecurityException("the node does not know the password: it is not the one it seems to be");
+        throw new SecurityException("The server's SCRAM signature is invalid, so its identity cannot be verified");
       }
       System.out.println(answer.getToken());
     } finally {

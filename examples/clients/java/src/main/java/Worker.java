@@ -12,7 +12,7 @@ import java.util.concurrent.*;
 public class Worker {
   private static void work(ConsumedRecord record) {
     var value = record.getValue().toStringUtf8();
-    if (value.startsWith("bad")) throw new IllegalArgumentException("it is bad");
+    if (value.startsWith("bad")) throw new IllegalArgumentException("invalid job");
     System.out.println(record.getPartition() + " " + record.getOffset() + " " + value);
   }
 
@@ -31,7 +31,7 @@ public class Worker {
       }
 
       public void onCompleted() {
-        onError(new IllegalStateException("the node has closed the stream"));
+        onError(new IllegalStateException("The server closed the stream"));
       }
     });
     requests.onNext(ShareConsumeRequest.newBuilder().setStart(start.setMaxRecords(10)).build());
