@@ -181,7 +181,7 @@ export class BarnabasClient {
   }
 
   #checkOpen(): void {
-    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', 'the client is closed');
+    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
   }
 }
 

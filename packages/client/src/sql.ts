@@ -41,7 +41,8 @@ export async function* runSql(
       return opened;
     } catch (error) {
       if (!isUnserved(error)) throw error;
-      const why = 'no node that is known here runs SQL: set sql.enable=true at a gateway, and name it as bootstrap';
+      const why =
+        'No known node serves SQL. Set sql.enable=true on a gateway, and use that gateway as the bootstrap address.';
       if (refused.has(channel)) throw new BarnabasError('UNSUPPORTED_VERSION', why);
       refused.add(channel);
       throw new BarnabasError('BROKER_NOT_AVAILABLE', why);

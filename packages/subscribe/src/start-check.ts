@@ -41,22 +41,25 @@ export interface CheckedStart {
 export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) => string): CheckedStart {
   const { groupId, topics, pattern, instanceId, rackId, clientId, assignor, memberId = '', incarnation = 0 } = start;
   if (groupId.length < 1 || groupId.length > MAX_ID_LENGTH) {
-    throw new BarnabasError('INVALID_GROUP_ID', `group_id has 1 to ${MAX_ID_LENGTH} characters`, {
+    throw new BarnabasError('INVALID_GROUP_ID', `group_id must have 1 to ${MAX_ID_LENGTH} characters`, {
       length: groupId.length,
     });
   }
   for (const [name, value] of Object.entries({ instanceId, rackId, clientId, assignor, memberId })) {
-    if (value.length > MAX_ID_LENGTH) throw invalid(`${snakeCase(name)} has at most ${MAX_ID_LENGTH} characters`);
+    if (value.length > MAX_ID_LENGTH) throw invalid(`${snakeCase(name)} must have at most ${MAX_ID_LENGTH} characters`);
   }
   checkSubscription(topics, pattern);
   for (const [field, values] of Object.entries(CHOICES)) checkChoice(field, values, start[field as Choice]);
   const { maxPollIntervalMs, autoCommitIntervalMs } = start;
-  if (maxPollIntervalMs < 0) throw invalid('max_poll_interval_ms must not be negative; 0 means 300,000');
+  if (maxPollIntervalMs < 0)
+    throw invalid('max_poll_interval_ms must not be negative. Use 0 for the default of 300,000.');
   if (autoCommitIntervalMs < ONLY_THE_CLIENT_COMMITS) {
-    throw invalid('auto_commit_interval_ms is a time, 0 for 5,000, or -1: only SubscribeCommit commits');
+    throw invalid(
+      'auto_commit_interval_ms must be a duration, 0 for the default of 5,000, or -1 to commit only with SubscribeCommit',
+    );
   }
   if (incarnation < 0)
-    throw invalid(`incarnation is ${incarnation}: use 1 for the first stream, and add 1 for each further one`);
+    throw invalid(`Invalid incarnation ${incarnation}. Use 1 for the first stream, and add 1 for each later stream.`);
   const resume = start.resume && resumeOf(start.resume, topicIdOf);
   const settings = {
     ...settingsOf(start),
@@ -82,10 +85,12 @@ export function checkStart(start: v1.SubscribeStart, topicIdOf: (topic: string) 
 /** Also called when the client changes its subscription. */
 export function checkSubscription(topics: readonly string[], pattern: string): void {
   if (topics.length === 0 && pattern === '') {
-    throw invalid('name at least one topic, or a pattern: a member of a group subscribes to something');
+    throw invalid('A subscription requires at least one topic or a pattern');
   }
-  if (topics.length > MAX_TOPICS) throw invalid(`at most ${MAX_TOPICS} topics: a pattern can name more`);
-  if (pattern.length > MAX_PATTERN_LENGTH) throw invalid(`a pattern has at most ${MAX_PATTERN_LENGTH} characters`);
+  if (topics.length > MAX_TOPICS)
+    throw invalid(`A subscription may name at most ${MAX_TOPICS} topics. Use a pattern to match more.`);
+  if (pattern.length > MAX_PATTERN_LENGTH)
+    throw invalid(`A pattern must have at most ${MAX_PATTERN_LENGTH} characters`);
   for (const topic of topics) {
     const problem = topicNameProblem(topic);
     if (problem !== undefined) throw new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
@@ -96,7 +101,7 @@ export function checkSubscription(topics: readonly string[], pattern: string): v
 function checkChoice(field: string, values: Readonly<Record<string, string | number>>, value: number): void {
   if (typeof values[value] === 'string') return;
   const known = Object.entries(values).flatMap(([name, one]) => (typeof one === 'number' ? `${name} (${one})` : []));
-  throw invalid(`${snakeCase(field)} ${value} is not known here: it is one of ${known.join(', ')}`);
+  throw invalid(`Unknown ${snakeCase(field)} ${value}: expected one of ${known.join(', ')}`);
 }
 
 function settingsOf(start: v1.SubscribeStart): Omit<SubscriptionSettings, 'maxPollIntervalMs' | 'resumed'> {
@@ -115,9 +120,11 @@ function settingsOf(start: v1.SubscribeStart): Omit<SubscriptionSettings, 'maxPo
 function creditOf({ credit }: v1.SubscribeStart, creditMode: SubscriptionSettings['creditMode']): v1.SubscribeCredit {
   if (credit === undefined) return creditMode === 'by-ack' ? BY_ACK_CREDIT : NO_CREDIT;
   const { records, bytes } = credit;
-  if (records < 0 || bytes < 0) throw invalid('credit must not be negative');
+  if (records < 0 || bytes < 0) throw invalid('Credit must not be negative');
   if (creditMode === 'by-ack' && (records === 0 || bytes === 0)) {
-    throw invalid('with credit BY_ACK the first credit is the window: both its records and its bytes are above 0');
+    throw invalid(
+      'With credit BY_ACK, the initial credit sets the window, so its records and bytes must both be greater than 0',
+    );
   }
   return credit;
 }
@@ -135,17 +142,22 @@ interface Resume extends ResumedMember {
 function resumeOf(resume: v1.SubscribeResume, topicIdOf: (topic: string) => string): Resume {
   const { memberId, memberEpoch, incarnation } = resume;
   if (memberId.length < 1 || memberId.length > MAX_ID_LENGTH) {
-    throw invalid(`resume.member_id is the one that joined brought, 1 to ${MAX_ID_LENGTH} characters`);
+    throw invalid(`resume.member_id must be the id from the joined message, with 1 to ${MAX_ID_LENGTH} characters`);
   }
-  if (memberEpoch < 1) throw invalid('resume.member_epoch is that of joined or of the last assigned, 1 or more');
+  if (memberEpoch < 1)
+    throw invalid(
+      'resume.member_epoch must be the epoch from the joined message or the latest assigned message, and at least 1',
+    );
   if (incarnation < 2) {
-    throw invalid('resume.incarnation is that of joined plus 1, and one more with each attempt: 2 or more');
+    throw invalid(
+      'resume.incarnation must be at least 2: the incarnation from the joined message, plus 1 for each attempt',
+    );
   }
-  if (resume.owned.length > MAX_RESUMED) throw invalid(`resume.owned has at most ${MAX_RESUMED} partitions`);
+  if (resume.owned.length > MAX_RESUMED) throw invalid(`resume.owned must have at most ${MAX_RESUMED} partitions`);
   const owned = resume.owned.flatMap(({ leaderEpoch = -1, ...position }) => {
     const { topic, topicId, partition, offset } = position;
     if (topicNameProblem(topic) !== undefined || partition < 0 || offset < NOWHERE) {
-      throw invalid(`resume.owned: ${topic}-${partition} at ${offset} is no position`);
+      throw invalid(`resume.owned has an invalid position: ${topic}-${partition} at offset ${offset}`);
     }
     // The client has echoed the offset that it was given. The partition starts as if it were not listed.
     return offset === NOWHERE ? [] : { ...position, topicId: topicId || topicIdOf(topic), leaderEpoch };

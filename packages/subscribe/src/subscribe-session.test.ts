@@ -245,7 +245,7 @@ test('a change that the group refuses leaves everything as it was', async () => 
   await nodes.until(() => member.of('partitionError').length === 1);
   const [{ partition, error } = {}] = member.of('partitionError').map(({ partitionError }) => partitionError);
   expect([partition, errorNameOf(error?.code ?? 0)]).toEqual([undefined, 'INVALID_REGULAR_EXPRESSION']);
-  expect(error?.message).toContain('The subscription is as it was');
+  expect(error?.message).toContain('subscription is unchanged');
   nodes.produce(0, ['a']);
   await nodes.until(() => member.values.length === 1);
   expect(member.of('joined')).toHaveLength(1);
@@ -410,7 +410,7 @@ describe('bad input', () => {
     ['a long rack', start({ rackId: long }), 'INVALID_REQUEST', 'rack_id'],
     ['a negative interval', start({ maxPollIntervalMs: -1 }), 'INVALID_REQUEST', 'max_poll_interval_ms'],
     ['a commit interval of -2', start({ autoCommitIntervalMs: -2 }), 'INVALID_REQUEST', 'auto_commit_interval_ms'],
-    ['negative credit', start({ credit: { records: -1, bytes: 1 } }), 'INVALID_REQUEST', 'credit'],
+    ['negative credit', start({ credit: { records: -1, bytes: 1 } }), 'INVALID_REQUEST', 'Credit'],
     ['a window of nothing', start({ credit: { records: 0, bytes: 1 } }), 'INVALID_REQUEST', 'window'],
     ['a delivery of tomorrow', start({ delivery: 9 as v1.DeliveryMode }), 'INVALID_REQUEST', 'AT_MOST_ONCE'],
     ['a credit mode of tomorrow', start({ creditMode: 9 as v1.CreditMode }), 'INVALID_REQUEST', 'credit_mode 9'],
@@ -432,7 +432,7 @@ describe('bad input', () => {
       'resuming at no position',
       start({ resume: { ...resume, owned: [positionOf(0, -2)] } }),
       'INVALID_REQUEST',
-      't-0 at -2',
+      't-0 at offset -2',
     ],
     ['resuming in the first life', start({ resume: { ...resume, incarnation: 1 } }), 'INVALID_REQUEST', 'incarnation'],
   ])('%s', async (_name, fields, errorName, text) => {
@@ -445,8 +445,8 @@ describe('bad input', () => {
 
   test.each<[string, v1.SubscribeRequest['request'], string]>([
     ['a second start', { $case: 'start', start: v1.SubscribeStart.create() }, 'start'],
-    ['a message that says nothing', undefined, 'nothing'],
-    ['credit taken back', { $case: 'credit', credit: { records: -1, bytes: 0 } }, 'credit'],
+    ['a message that says nothing', undefined, 'empty'],
+    ['credit taken back', { $case: 'credit', credit: { records: -1, bytes: 0 } }, 'Credit'],
     ['a change to nothing', { $case: 'change', change: { topics: [], pattern: '' } }, 'topic'],
     ['a seek to nowhere', { $case: 'seek', seek: { correlationId: 1, positions: [positionOf(0, -3)] } }, '-2'],
     [
@@ -471,7 +471,7 @@ describe('bad input', () => {
     await nodes.until(() => member.of('partitionError').length === 1);
     const [refused] = member.of('partitionError');
     expect(refused?.partitionError.partition).toMatchObject({ topic: 't', partition: 0 });
-    expect(refused?.partitionError.error?.message).toContain('below 2');
+    expect(refused?.partitionError.error?.message).toContain('below offset 2');
     member.ack(0, 2);
     await nodes.leave(member);
     expect(nodes.committed(0)).toBe(2);

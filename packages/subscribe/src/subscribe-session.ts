@@ -142,7 +142,7 @@ export class SubscribeSession {
     const { request } = message;
     if (this.#running === undefined) {
       if (request?.$case !== 'start') {
-        throw new BarnabasError('INVALID_REQUEST', 'the first message of Subscribe is start: it says who joins');
+        throw new BarnabasError('INVALID_REQUEST', 'The first message of a Subscribe stream must be start');
       }
       const { view, environment } = this.#parts.router;
       if (request.start.acceptsMore === true) {
@@ -412,7 +412,7 @@ export class SubscribeSession {
   #onError(error: unknown): void {
     if (error instanceof InvariantError) {
       this.#parts.onFault(error, this.#context.method);
-      this.#fail(new BarnabasError('UNKNOWN_SERVER_ERROR', 'the node found itself in an impossible state and stops'));
+      this.#fail(new BarnabasError('UNKNOWN_SERVER_ERROR', 'The node is shutting down because of an internal error'));
       return;
     }
     this.#fail(toBarnabasError(error));

@@ -284,7 +284,7 @@ describe('--group', () => {
         new BarnabasClient({ bootstrap: cluster.bootstrap, connector: cluster.connector, environment }),
     });
     expect([code, out]).toEqual([0, '']);
-    expect(err).toMatch(/^warning: another member has this group.instance.id: .*: stop the other member, or/);
+    expect(err).toMatch(/^warning: Another member has this group.instance.id; .*: stop the other member, or/);
     interruption.abort();
     expect((await first).code).toBe(130);
   });

@@ -100,6 +100,6 @@ test('groups explain says in words why a group is behind', async () => {
   await client.close();
   const { code, out } = await cli.run(['groups', 'explain', 'g', '--watch-ms', '1']);
   expect(code).toBe(0);
-  expect(out).toMatch(/^g: No consumer is running, and 2 records wait, the oldest for about /);
+  expect(out).toMatch(/^g: No consumer is running, and 2 records are waiting, the oldest for about /);
   expect((await cli.run(['groups', 'explain', 'nobody'])).err).toContain('barnabas groups list');
 });

@@ -60,7 +60,7 @@ test('a user logs in with the password that it has now, by every mechanism, unti
 
   expect(await users('remove', 'olga')).toMatchObject({ code: 0, out: 'olga is removed\n' });
   await expect(clusterSeenBy('SCRAM-SHA-512', 'pickle')).rejects.toMatchObject(refused);
-  expect(await users('remove', 'olga')).toMatchObject({ code: 1, err: expect.stringContaining('there is no user') });
+  expect(await users('remove', 'olga')).toMatchObject({ code: 1, err: expect.stringContaining('olga does not exist') });
   expect(await set('')).toMatchObject({ code: 2 });
   expect(await users('set', 'a:b')).toMatchObject({ code: 2 });
 });

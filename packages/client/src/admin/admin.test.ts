@@ -261,7 +261,7 @@ test('the quorum is described, grows, hands over, shrinks', async () => {
   expect((await harness.run(admin.describeCluster())).controllers).toHaveLength(3);
   expect((await failureOf(admin.addVoter({ id: 3 }))).errorName).toBe('DUPLICATE_VOTER');
   for (const address of ['nothing', ':1', 'host:0', 'host:x']) {
-    expect((await failureOf(admin.addVoter({ id: 4, address }))).message).toContain('give host:port');
+    expect((await failureOf(admin.addVoter({ id: 4, address }))).message).toContain('expected host:port');
   }
   expect(await harness.run(admin.transferQuorumLeadership(3))).toEqual({ leaderId: 3 });
   expect((await harness.run(admin.transferQuorumLeadership(undefined))).leaderId).not.toBe(3);

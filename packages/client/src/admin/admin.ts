@@ -598,7 +598,7 @@ function toWireAssignment(replicas: readonly number[]): v1.ReplicaAssignment {
 /** On the wire, an empty replica list means cancellation. */
 function toWireTarget(topic: string, partition: number, replicas: readonly number[] | null): number[] {
   if (replicas?.length !== 0) return [...(replicas ?? [])];
-  const text = `a partition has at least one replica: name brokers for ${topic}-${partition}, or null to cancel`;
+  const text = `The replica list of ${topic}-${partition} is empty. Specify at least one broker, or null to cancel the reassignment.`;
   throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', text, { topic, partition });
 }
 
@@ -607,6 +607,6 @@ function describe({ name, topicId, internal, partitions }: v1.Topic): TopicDescr
 }
 
 function missingTopic(name: string): v1.Topic {
-  const error = new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${name} does not exist`);
+  const error = new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist`);
   return v1.Topic.create({ name, error: { code: error.code, message: error.message } });
 }

@@ -51,7 +51,10 @@ export function fromWireDecommission(answer: v1.DecommissionBrokerResponse): Dec
     stuck: stuck.map(({ topic, partition, error }) => ({
       topic,
       partition,
-      error: error === undefined ? new BarnabasError('UNKNOWN_SERVER_ERROR', 'no reason given') : errorFromProto(error),
+      error:
+        error === undefined
+          ? new BarnabasError('UNKNOWN_SERVER_ERROR', 'The server gave no reason')
+          : errorFromProto(error),
     })),
   };
 }
@@ -78,7 +81,7 @@ function parsed(address: string): { readonly host: string; readonly port: number
   const host = address.slice(0, Math.max(0, at)).replace(/^\[(.*)\]$/, '$1');
   const port = Number(address.slice(at + 1));
   if (at < 1 || !Number.isInteger(port) || port < 1 || port > 65_535) {
-    throw new BarnabasError('INVALID_REQUEST', `${JSON.stringify(address)} is no address: give host:port`);
+    throw new BarnabasError('INVALID_REQUEST', `Invalid address ${JSON.stringify(address)}: expected host:port`);
   }
   return { host, port };
 }

@@ -71,7 +71,10 @@ export function toWireAlteration({ resource, ops }: AlterConfigs): v1.AlterConfi
 export function toWireQuotas({ entity, quotas }: ClientQuotaAlteration): v1.AlterConfigsResource {
   const name = quotaPath(entity);
   if (name === undefined) {
-    throw new BarnabasError('INVALID_REQUEST', 'a quota is that of a user, a client id, both, or an address alone');
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      'A quota applies to a user, a client id, both of them, or an IP address alone',
+    );
   }
   const ops = Object.entries(quotas).map(([key, value]): AlterConfigOp => {
     return value === null ? { key, op: 'delete' } : { key, value: String(value) };

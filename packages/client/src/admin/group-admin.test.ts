@@ -132,7 +132,7 @@ describe.each(['brokers', 'gateway'] as const)('asked of %s', (bootstrap) => {
       ],
     });
     const refused = await failureOf(admin.alterGroupOffsets('g', [at(0, 1)]));
-    expect([refused.errorName, refused.message]).toEqual(['NON_EMPTY_GROUP', expect.stringContaining('stop them all')]);
+    expect([refused.errorName, refused.message]).toEqual(['NON_EMPTY_GROUP', expect.stringContaining('Stop them all')]);
     expect(harness.cluster.groups.committed('g', 't')).toBeUndefined();
     expect((await failureOf(admin.deleteGroups(['g']))).errorName).toBe('NON_EMPTY_GROUP');
     const forget = admin.deleteGroupOffsets('g', [{ topic: 't', partition: 0 }]);

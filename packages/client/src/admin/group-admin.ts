@@ -219,7 +219,7 @@ function isNamed(member: GroupMemberDescription, name: GroupMemberName): boolean
 
 function unknownMember(groupId: string, name: GroupMemberName): BarnabasError {
   const text = 'memberId' in name ? name.memberId : `with group.instance.id ${name.instanceId}`;
-  return new BarnabasError('UNKNOWN_MEMBER_ID', `group ${groupId} has no member ${text}`, { groupId });
+  return new BarnabasError('UNKNOWN_MEMBER_ID', `Group ${groupId} has no member ${text}`, { groupId });
 }
 
 /** A leave request on behalf of a member, valid whichever of its streams is open. */
@@ -233,6 +233,6 @@ function taskWorkerLeaving(groupId: string, memberId: string): v1.StreamsGroupHe
 }
 
 function hasMembers(groupId: string): BarnabasError {
-  const text = `group ${groupId} has members, which would commit over it: stop them all, wait for the group to be empty, and try again`;
+  const text = `Group ${groupId} has active members, whose commits would overwrite the change. Stop them all, wait until the group is empty, and retry.`;
   return new BarnabasError('NON_EMPTY_GROUP', text, { groupId });
 }

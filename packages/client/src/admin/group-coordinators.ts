@@ -69,5 +69,5 @@ export async function callCoordinators<Result extends GroupResult>(
 }
 
 function noSuchGroup(groupId: string): BarnabasError {
-  return new BarnabasError('GROUP_ID_NOT_FOUND', `there is no group ${groupId}`, { groupId });
+  return new BarnabasError('GROUP_ID_NOT_FOUND', `Group ${groupId} does not exist`, { groupId });
 }

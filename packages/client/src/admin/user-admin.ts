@@ -48,7 +48,8 @@ export class UserAdmin {
   /** Deletes all of a user's passwords. Rejects with RESOURCE_NOT_FOUND if the user has none. */
   async delete(name: string): Promise<void> {
     const [user] = await this.describe([name]);
-    if (user === undefined) throw new BarnabasError('RESOURCE_NOT_FOUND', `there is no user ${name} with a password`);
+    if (user === undefined)
+      throw new BarnabasError('RESOURCE_NOT_FOUND', `User ${name} does not exist or has no password`);
     const ops = user.credentials.map(({ mechanism }) => ({
       key: mechanism,
       type: v1.AlterConfigOpType.DELETE,

@@ -29,12 +29,12 @@ const NAMED = 3;
 export function paceVerdict(state: string, members: number, { lag, read, written }: GroupPace): GroupVerdict {
   if (lag === 0) return { kind: 'good', text: 'up to date' };
   if (members === 0) return { kind: 'bad', text: 'no consumer is running' };
-  if (/Rebalanc|Assigning|Reconciling/i.test(state)) return { kind: 'warn', text: 'its partitions are being assigned' };
+  if (/Rebalanc|Assigning|Reconciling/i.test(state)) return { kind: 'warn', text: 'rebalancing' };
   if (read === undefined || written === undefined) return { kind: 'info', text: 'reading' };
-  if (lag <= written * KEEPS_UP_S && read >= written * 0.9) return { kind: 'good', text: 'keeps up' };
-  if (read <= 0) return { kind: 'bad', text: 'its consumers commit nothing' };
+  if (lag <= written * KEEPS_UP_S && read >= written * 0.9) return { kind: 'good', text: 'keeping up' };
+  if (read <= 0) return { kind: 'bad', text: 'consumers are not committing' };
   if (read > written) return { kind: 'info', text: `catching up, ${spanText(lag / (read - written))} left` };
-  return { kind: 'warn', text: `reads ${rateText(read)}, ${rateText(written)} are written` };
+  return { kind: 'warn', text: `consuming ${rateText(read)}, producing ${rateText(written)}` };
 }
 
 /** Returns the full explanation of a group's lag, most important finding first. */
@@ -45,12 +45,12 @@ export function whyBehind(group: GroupLag, pace: GroupPace): readonly GroupVerdi
   const reasons: GroupVerdict[] = [{ kind: said.kind, text: sentence(said, group, pace) }];
   const silent = partitions.filter(({ error }) => error !== undefined);
   if (silent.length > 0) {
-    const text = `The leader of ${placesOf(silent)} does not answer: ${silent[0]?.error?.message}.`;
+    const text = `The leader of ${placesOf(silent)} is not responding: ${silent[0]?.error?.message}`;
     reasons.unshift({ kind: 'bad', text });
   }
   const idle = waiting.filter(({ member }) => member === undefined);
   if (members.length > 0 && idle.length > 0 && said.kind !== 'warn') {
-    const text = `No consumer reads ${placesOf(idle)}: none subscribes to ${idle.length === 1 ? 'its' : 'their'} topic now.`;
+    const text = `No consumer is assigned ${placesOf(idle)}, because none subscribes to ${idle.length === 1 ? 'its' : 'their'} topic.`;
     reasons.push({ kind: 'warn', text });
   }
   const [most] = waiting.toSorted((one, other) => (other.lag ?? 0) - (one.lag ?? 0));
@@ -62,8 +62,8 @@ export function whyBehind(group: GroupLag, pace: GroupPace): readonly GroupVerdi
     share > 0.5 &&
     share * partitions.length > 3
   ) {
-    const reader = most.member === undefined ? '' : `, which ${callOf(most.member)} reads`;
-    const text = `${Math.round(share * 100)} % of it is in ${placesOf([most])}${reader}: its keys are more frequent than others, or its consumer is slower.`;
+    const reader = most.member === undefined ? '' : `, assigned to ${callOf(most.member)}`;
+    const text = `${Math.round(share * 100)}% of the lag is in ${placesOf([most])}${reader}. Either its keys are more frequent than others, or its consumer is slower.`;
     reasons.push({ kind: 'info', text });
   }
   return reasons;
@@ -76,33 +76,35 @@ function sentence(
 ): string {
   const oldestMs = Math.max(0, ...partitions.map(({ lagMs = 0 }) => lagMs));
   const age = oldestMs > 0 ? `, the oldest for ${spanText(oldestMs / 1_000)}` : '';
-  const waiting = `${lag === 1 ? '1 record waits' : `${lag.toLocaleString('en')} records wait`}${age}`;
+  const waiting = `${lag === 1 ? '1 record is' : `${lag.toLocaleString('en')} records are`} waiting${age}`;
   const consumers = members.length === 1 ? '1 consumer is' : `${members.length} consumers are`;
   switch (text) {
     case 'up to date':
       return partitions.length === 0 ? 'The group has read nothing yet.' : 'The group has read everything.';
-    case 'keeps up':
-      return 'The group keeps up: what it has not read was written in the last seconds.';
+    case 'keeping up':
+      return 'The group is keeping up: all unread records were written in the last few seconds.';
     case 'no consumer is running':
-      return `No consumer is running, and ${waiting}. One that starts goes on where the group stopped.`;
-    case 'its partitions are being assigned': {
+      return `No consumer is running, and ${waiting}. A new consumer will resume from the committed offsets.`;
+    case 'rebalancing': {
       const late = members.filter((member) => member.epoch >= 0 && member.epoch < epoch);
       const held =
-        late.length === 0 ? '' : ` ${namesOf(late)} ${late.length === 1 ? 'has' : 'have'} yet to give some up.`;
-      return `Partitions are being assigned to consumers.${held} Where this does not end, one of them joins and leaves again and again: look at its log.`;
+        late.length === 0
+          ? ''
+          : ` ${namesOf(late)} ${late.length === 1 ? 'has' : 'have'} yet to release some partitions.`;
+      return `The group is rebalancing.${held} If the rebalance does not finish, a consumer is repeatedly joining and leaving. Check its log.`;
     }
-    case 'its consumers commit nothing':
-      return `${consumers} connected (${namesOf(members)}), but nothing was committed lately: they work long on a record, fail and try again, or do not commit.`;
+    case 'consumers are not committing':
+      return `${consumers} connected (${namesOf(members)}), but nothing was committed recently. The consumers are taking a long time over a record, are failing and retrying, or do not commit.`;
     case 'reading':
-      return `${consumers} connected, and ${waiting}. In a minute there is more to say.`;
+      return `${consumers} connected, and ${waiting}. Rates will be available in a minute.`;
   }
-  const paces = `The group reads ${rateText(read)}, and ${rateText(written)} are written`;
-  if (read > written) return `${paces}: it will be up to date in ${spanText(lag / (read - written))}.`;
+  const paces = `Records are consumed at ${rateText(read)} and produced at ${rateText(written)}`;
+  if (read > written) return `${paces}, so the group will catch up in ${spanText(lag / (read - written))}.`;
   const advice =
     partitions.length > members.length
-      ? `Start more consumers: up to ${partitions.length} can share its partitions, and ${consumers} running.`
-      : 'Each partition has a consumer already: let them do less for each record, or add partitions.';
-  return `${paces}: it falls behind. ${advice}`;
+      ? `Start more consumers: up to ${partitions.length} can share the partitions, and ${consumers} running.`
+      : 'Every partition already has its own consumer. Reduce the processing time per record, or add partitions.';
+  return `${paces}, so the group falls behind. ${advice}`;
 }
 
 const placesOf = (partitions: readonly PartitionLag[]): string =>
@@ -119,8 +121,8 @@ function listed(names: readonly string[]): string {
 }
 
 function rateText(perSecond: number): string {
-  if (perSecond > 0 && perSecond < 1) return `${Math.max(1, Math.round(perSecond * 60))} a minute`;
-  return `${Math.round(perSecond).toLocaleString('en')} a second`;
+  if (perSecond > 0 && perSecond < 1) return `${Math.max(1, Math.round(perSecond * 60))} per minute`;
+  return `${Math.round(perSecond).toLocaleString('en')} per second`;
 }
 
 function spanText(seconds: number): string {

@@ -174,11 +174,12 @@ export class BrokerEndpoints {
     const isBarred = this.#now() < known.noDetourUntilMs;
     if (known.failures < PROBES_BEFORE_DETOUR || isBarred || via === undefined) return false;
     known.state = { kind: 'detour', via, untilMs: this.#now() + DETOUR_MS };
-    environment.logger.warn('a broker cannot be reached at its advertised address: going through the bootstrap', {
+    environment.logger.warn('Broker is unreachable at its advertised address; routing through the bootstrap address', {
       address: known.address,
       via,
       error: error.message,
-      action: 'correct advertised.listeners, open the network, or set route to bootstrap with a gateway',
+      action:
+        'correct advertised.listeners, allow the connection in your network, or bootstrap from a gateway and set route to bootstrap',
     });
     this.#announce();
     return true;
@@ -194,5 +195,7 @@ export class BrokerEndpoints {
 }
 
 function otherCluster(address: string): BarnabasError {
-  return new BarnabasError('INCONSISTENT_CLUSTER_ID', `the node at ${address} belongs to another cluster`, { address });
+  return new BarnabasError('INCONSISTENT_CLUSTER_ID', `The node at ${address} belongs to a different cluster`, {
+    address,
+  });
 }

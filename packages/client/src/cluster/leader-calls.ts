@@ -169,11 +169,11 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
 }
 
 function leftOut({ topic, partition }: TopicPartition): BarnabasError {
-  return new BarnabasError('UNKNOWN_SERVER_ERROR', `a node left ${partitionName(topic, partition)} out of its answer`);
+  return new BarnabasError('UNKNOWN_SERVER_ERROR', `The response has no entry for ${partitionName(topic, partition)}`);
 }
 
 function noLeader({ topic, partition }: TopicPartition): BarnabasError {
-  return new BarnabasError('LEADER_NOT_AVAILABLE', `no leader of ${partitionName(topic, partition)} can be reached`, {
+  return new BarnabasError('LEADER_NOT_AVAILABLE', `The leader of ${partitionName(topic, partition)} is unreachable`, {
     topic,
     partition,
   });

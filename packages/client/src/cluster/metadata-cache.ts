@@ -128,7 +128,7 @@ export class MetadataCache implements ClusterView {
         waitsOf(this.#parts.pool).failed(`topic ${name}`, () => missingTopicNotice(name, error));
       }
       const pauseMs = backoffMs(policy, failures, environment.random);
-      if (this.#closed) throw new BarnabasError('INVALID_REQUEST', 'the client is closed');
+      if (this.#closed) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
       // A final attempt with almost no time left is less informative than the previous response.
       const cause = error?.errorName === 'REQUEST_TIMED_OUT' ? (previous ?? error) : error;
       if (this.#now() + pauseMs >= deadline) throw cause ?? notKnown(name, timeoutMs);
@@ -239,7 +239,7 @@ export class MetadataCache implements ClusterView {
     if (this.#clusterId === clusterId) return;
     throw new BarnabasError(
       'INCONSISTENT_CLUSTER_ID',
-      `a node of cluster ${clusterId} answered a client of cluster ${this.#clusterId}: bootstrap must name one cluster`,
+      `Received metadata from cluster ${clusterId}, but this client belongs to cluster ${this.#clusterId}. All bootstrap addresses must belong to one cluster.`,
       { expected: this.#clusterId, actual: clusterId },
     );
   }
@@ -346,7 +346,7 @@ export class MetadataCache implements ClusterView {
       : backoffMs(policy, ++this.#watchFailures, environment.random);
     this.#watchTimer?.cancel();
     this.#watchTimer = environment.timers.after(pauseMs, () => this.#openWatch());
-    environment.logger.debug('the metadata watch broke off', { address, error: error?.errorName, pauseMs });
+    environment.logger.debug('Metadata watch was interrupted', { address, error: error?.errorName, pauseMs });
   }
 
   #armAgeTimer(delayMs: number): void {
@@ -377,9 +377,9 @@ export class MetadataCache implements ClusterView {
     const error = toBarnabasError(thrown);
     // The pool reports an unreachable cluster.
     if (this.#closed || isUnreachable(error)) return;
-    this.#parts.environment.logger.warn('the cluster does not tell of its topics and brokers', {
+    this.#parts.environment.logger.warn('Failed to fetch cluster metadata', {
       error: error.message,
-      action: 'see the error; it is asked again',
+      action: 'check the error; the client keeps retrying',
     });
   }
 
@@ -391,16 +391,16 @@ export class MetadataCache implements ClusterView {
 function missingTopicNotice(topic: string, error: BarnabasError | undefined): WaitNotice {
   if (error === undefined || error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION') return noSuchTopic(topic);
   return {
-    message: `topic ${topic} cannot be used yet`,
+    message: `Topic ${topic} is not available yet`,
     error: error.message,
-    action: 'nothing if that passes: it is asked for again',
+    action: 'no action is needed unless this persists; the client keeps retrying',
   };
 }
 
 function notKnown(topic: string, timeoutMs: number): BarnabasError {
   return new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `topic ${topic} is not known to the cluster after ${timeoutMs} ms: create it, or check its name`,
+    `Topic ${topic} is not present in metadata after ${timeoutMs} ms. Create the topic, or check its name.`,
     { topic },
   );
 }

@@ -52,7 +52,8 @@ export class NodePool {
   get address(): string {
     const all = this.#addresses();
     const address = all[this.#current % Math.max(1, all.length)];
-    if (address === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'no broker serves now: wait and retry');
+    if (address === undefined)
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'No broker is available. Wait and retry.');
     return address;
   }
 
@@ -129,7 +130,7 @@ export class NodePool {
     if (last !== undefined && !isUnreachable(last)) {
       return {
         message: last.message,
-        action: 'nothing if that passes: the call is tried again until its time is over',
+        action: 'no action is needed unless this persists; the call is retried until it times out',
       };
     }
     if (addresses.some((address) => this.isAnswering(address))) return undefined;
@@ -142,12 +143,13 @@ export class NodePool {
     // The transport has diagnosed a failed handshake: a node may well be running there.
     const { problem, advice } = error?.facts ?? {};
     if (typeof problem === 'string' && typeof advice === 'string') {
-      return { message: `cannot connect to ${this.bootstrap.join(' or ')}`, error: problem, action: advice };
+      return { message: `Cannot connect to ${this.bootstrap.join(' or ')}`, error: problem, action: advice };
     }
     return {
-      message: `nothing answers at ${this.bootstrap.join(' or ')}`,
+      message: `No response from ${this.bootstrap.join(' or ')}`,
       error: error?.message,
-      action: 'start a node there, or give the client the address of one as its bootstrap; it is tried again',
+      action:
+        'start a node at that address, or set bootstrap to the address of a running node; the client keeps retrying',
     };
   }
 
@@ -170,7 +172,7 @@ export class NodePool {
     run: (channel: Channel, options: CallOptions) => Promise<T>,
     timeoutMs: number,
   ): Promise<T | BarnabasError> {
-    if (this.#closed) return new BarnabasError('INVALID_REQUEST', 'the client is closed');
+    if (this.#closed) return new BarnabasError('INVALID_REQUEST', 'The client is closed');
     let address: string | undefined;
     try {
       address = this.address;

@@ -65,7 +65,7 @@ test('brokers that cannot be reached are served through the gateway, with a warn
   const nodes = nodesOf('ProduceStream');
   await harness.run(producer.send({ topic: 't', partition: 0, value: '0' }));
   expect(nodes).toEqual(new Set([GATEWAY_ID]));
-  expect(warnings).toContain('a broker cannot be reached at its advertised address: going through the bootstrap');
+  expect(warnings).toContainEqual(expect.stringContaining('unreachable at its advertised address'));
   // After a while the direct way is tried again.
   cluster.setReachable(1, true);
   environment.time.advance(60_000);

@@ -41,7 +41,7 @@ describe('of a topic that does not exist', () => {
     void use(begin()).catch(ignore);
     await harness.pass(8_000);
     expect(warnings()).toEqual([
-      'topic gone does not exist||create it ("barnabas topics create gone"), or correct its name; it is looked for again',
+      'Topic gone does not exist||create it ("barnabas topics create gone") or correct its name; the client keeps retrying',
     ]);
   });
 
@@ -66,7 +66,7 @@ test.each([
   void use(client).catch(ignore);
   await harness.pass(10_000);
   expect(warnings()).toEqual([
-    expect.stringMatching(`^nothing answers at ${harness.cluster.bootstrap.join(' or ')}\\|.+\\|start a node there`),
+    expect.stringMatching(`^No response from ${harness.cluster.bootstrap.join(' or ')}\\|.+\\|start a node`),
   ]);
 });
 
@@ -95,7 +95,7 @@ test('of a partition without a leader a producer and the admin tell', async () =
     warnings()
       .map((line) => line.split('|')[0])
       .sort(),
-  ).toEqual(['records for t-0 wait to be written', 'the leader of t-0 does not answer']);
+  ).toEqual(['Records for t-0 are waiting to be written', 'The leader of t-0 is not responding']);
 });
 
 test('of what passes within seconds nothing is said', async () => {

@@ -16,17 +16,17 @@ export interface WaitNotice {
 
 export function noSuchTopic(topic: string): WaitNotice {
   return {
-    message: `topic ${topic} does not exist`,
-    action: `create it ("barnabas topics create ${topic}"), or correct its name; it is looked for again`,
+    message: `Topic ${topic} does not exist`,
+    action: `create it ("barnabas topics create ${topic}") or correct its name; the client keeps retrying`,
   };
 }
 
 /** `partitions` holds their names. `failure` is the error, if any, from the last leader that was tried. */
 export function leaderNotice(partitions: string, failure: unknown): WaitNotice {
   return {
-    message: `the leader of ${partitions} does not answer`,
+    message: `The leader of ${partitions} is not responding`,
     ...(failure instanceof Error ? { error: failure.message } : {}),
-    action: 'start the brokers that are missing ("barnabas topics describe --unavailable"); it is asked again',
+    action: 'start the missing brokers (see "barnabas topics describe --unavailable"); the client keeps retrying',
   };
 }
 

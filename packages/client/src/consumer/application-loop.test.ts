@@ -60,7 +60,7 @@ test('a loop that never waits lets records come', async () => {
 test.each([Number.NaN, -1, undefined as never])('%s is no time to wait', async (timeoutMs) => {
   start();
   const one = consumer();
-  await expect(one.poll(0)).rejects.toThrow('nothing to read');
+  await expect(one.poll(0)).rejects.toThrow('no subscription or assignment');
   one.subscribe('t');
   await expect(one.poll(timeoutMs)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   expect(await harness.run(one.poll(0))).toEqual([]);

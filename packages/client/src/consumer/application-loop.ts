@@ -85,7 +85,10 @@ export class ApplicationLoop {
   /** Returns up to `maxRecords` records, waiting up to `timeoutMs` for some to arrive. */
   async poll(timeoutMs: number, maxRecords: number): Promise<readonly ConsumerRecord[]> {
     if (!(timeoutMs >= 0)) {
-      throw new BarnabasError('INVALID_REQUEST', `poll waits for milliseconds from 0, not ${String(timeoutMs)}`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `The poll timeout must be a non-negative number of milliseconds, not ${String(timeoutMs)}`,
+      );
     }
     this.#begin();
     try {
@@ -155,9 +158,12 @@ export class ApplicationLoop {
   }
 
   #begin(): void {
-    if (this.#isClosed) throw new BarnabasError('INVALID_REQUEST', 'the consumer is closed');
+    if (this.#isClosed) throw new BarnabasError('INVALID_REQUEST', 'The consumer is closed');
     if (this.#isReading) {
-      throw new BarnabasError('INVALID_REQUEST', 'the consumer is being read already: leave that loop or run first');
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'The consumer is already being read. Exit the current loop or run() first.',
+      );
     }
     this.#isReading = true;
     this.#parts.onBegin();

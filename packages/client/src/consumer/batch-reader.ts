@@ -171,8 +171,8 @@ export function unreadable(assigned: AssignedPartition, thrown: unknown): Barnab
   return new BarnabasError(
     cause.errorName,
     position < 0
-      ? `where ${partitionName(topic, partition)} begins cannot be found out: ${cause.message}. Seek, or try again`
-      : `${partitionName(topic, partition)} cannot be read at offset ${position}: ${cause.message}. Seek past it to go on`,
+      ? `Cannot determine the start position of ${partitionName(topic, partition)}. Seek to an offset, or retry. Cause: ${cause.message}`
+      : `Cannot read ${partitionName(topic, partition)} at offset ${position}. Seek past it to continue. Cause: ${cause.message}`,
     { topic, partition, position },
     { cause },
   );

@@ -107,7 +107,7 @@ function timedOut(isUnsent: boolean): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     isUnsent
-      ? 'it was not sent, since the commit before had no answer in time'
-      : 'the coordinator did not answer in time, and whether it is committed is not known',
+      ? 'The commit was not sent because the previous commit timed out'
+      : 'The coordinator did not respond in time, so the outcome of the commit is unknown',
   );
 }

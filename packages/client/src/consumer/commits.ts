@@ -103,7 +103,8 @@ export class Commits {
   /** Commits the given offsets, or the current positions, in a transaction. */
   commitWith(transaction: v1.OffsetTransaction, offsets?: readonly OffsetToCommit[]): TransactionalCommit {
     if (this.isAutomatic) {
-      const why = 'this consumer also commits by itself, outside of the transaction: give it enableAutoCommit: false';
+      const why =
+        'This consumer commits offsets automatically, outside the transaction. Create it with enableAutoCommit: false.';
       throw new BarnabasError('INVALID_REQUEST', why);
     }
     const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#given(one));
@@ -137,9 +138,9 @@ export class Commits {
       try {
         callback?.(error, told);
       } catch (thrown) {
-        this.#router.environment.logger.warn('a callback of commitAsync threw and was passed over', {
+        this.#router.environment.logger.warn('Ignored an error thrown by a commitAsync callback', {
           error: thrown,
-          action: 'correct the callback',
+          action: 'fix the callback',
         });
       }
     };
@@ -209,7 +210,7 @@ export class Commits {
   #given(given: OffsetToCommit): Entry {
     const { offset, leaderEpoch = -1, metadata = '' } = given;
     if (!Number.isSafeInteger(offset) || offset < 0) {
-      throw new BarnabasError('INVALID_REQUEST', `an offset to commit is a whole number from 0, not ${offset}`);
+      throw new BarnabasError('INVALID_REQUEST', `An offset to commit must be a non-negative integer, not ${offset}`);
     }
     const target = this.#target(given);
     if (offset < target.progress.committedUntil) target.progress.stepBack();
@@ -246,13 +247,13 @@ export class Commits {
   }
 
   #warn(error: BarnabasError): void {
-    this.#router.environment.logger.warn('offsets could not be committed', {
+    this.#router.environment.logger.warn('Failed to commit offsets', {
       group: this.#options.groupId,
       error: error.message,
       action:
         error.action === 'rejoin'
-          ? 'nothing: others go on with the partitions from the last commit'
-          : 'look at the coordinator of the group; what was not committed is read again after a restart',
+          ? 'no action is needed; other members resume the partitions from the last committed offsets'
+          : 'check the group coordinator; uncommitted records are redelivered after a restart',
     });
   }
 }
@@ -279,7 +280,7 @@ function toOffset({ target: { topic, partition }, position }: Entry): OffsetAndM
 }
 
 const TAKEN_AWAY =
-  'it was taken from this consumer while its records were being handled, and is read on from the last commit; if they took too long, take fewer at a time, or raise maxPollIntervalMs';
+  'The partition was revoked while its records were being processed, and will be consumed from the last committed offset. If processing took too long, fetch fewer records at a time or raise maxPollIntervalMs.';
 
 function takenAway({ target: { topic, partition } }: Entry): CommitOutcome {
   return { topic, partition, error: new BarnabasError('UNKNOWN_MEMBER_ID', TAKEN_AWAY) };
@@ -287,6 +288,6 @@ function takenAway({ target: { topic, partition } }: Entry): CommitOutcome {
 
 function refusal(error: BarnabasError, refused: readonly CommitOutcome[]): BarnabasError {
   const names = refused.map(({ topic, partition }) => partitionName(topic, partition));
-  const text = `${names.slice(0, 3).join(', ')}${names.length > 3 ? ` and ${names.length - 3} more` : ''} cannot be committed: ${error.message}`;
+  const text = `Cannot commit offsets for ${names.slice(0, 3).join(', ')}${names.length > 3 ? ` and ${names.length - 3} more` : ''}: ${error.message}`;
   return new BarnabasError(error.errorName, text, { partitions: names.length }, { cause: error });
 }

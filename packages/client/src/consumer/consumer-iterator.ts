@@ -45,7 +45,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   }
 
   async #later(): Promise<IteratorResult<T, undefined>> {
-    if (this.#isWaiting) throw new TypeError('next() was called before the last one had its answer');
+    if (this.#isWaiting) throw new TypeError('next() was called before the previous call settled');
     this.#isWaiting = true;
     try {
       // With a full buffer, iteration would run on microtasks alone and starve network reads.

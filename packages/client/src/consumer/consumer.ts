@@ -134,7 +134,11 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#checkOpen();
     this.#checkGroup();
     const isAssigned = !this.#group.isSubscribed && this.#reading.partitions.length > 0;
-    if (isAssigned) throw new BarnabasError('INVALID_REQUEST', 'partitions are assigned: assign([]) before subscribe');
+    if (isAssigned)
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'Cannot subscribe while partitions are assigned manually. Call assign([]) first.',
+      );
     this.#group.subscribe(toSubscription(topics, listener));
   }
 
@@ -160,10 +164,14 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   async assign(assignments: readonly Assignment[]): Promise<void> {
     this.#checkOpen();
     if (this.#group.isSubscribed) {
-      throw new BarnabasError('INVALID_REQUEST', 'topics are subscribed to: unsubscribe before assign');
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        'Cannot assign partitions while subscribed to topics. Call unsubscribe() first.',
+      );
     }
     const names = new Set(assignments.map(({ topic, partition }) => partitionName(topic, partition)));
-    if (names.size < assignments.length) throw new BarnabasError('INVALID_REQUEST', 'a partition is assigned twice');
+    if (names.size < assignments.length)
+      throw new BarnabasError('INVALID_REQUEST', 'The assignment contains a duplicate partition');
     const version = ++this.#assignments;
     const committed = await this.#committedOf(assignments);
     const wanted = assignments.map((assignment, index) => {
@@ -226,7 +234,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   /** Sets the position, so that the next record delivered from the partition is the first at or after `offset`. */
   seek(partition: TopicPartition, offset: number): void {
     if (!Number.isSafeInteger(offset) || offset < 0) {
-      throw new BarnabasError('INVALID_REQUEST', `an offset is a whole number from 0, not ${offset}`);
+      throw new BarnabasError('INVALID_REQUEST', `An offset must be a non-negative integer, not ${offset}`);
     }
     this.#find(partition).seek(offset);
     this.#reading.changed();
@@ -248,7 +256,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (position >= 0) return position;
     throw new BarnabasError(
       'OFFSET_NOT_AVAILABLE',
-      `the position of ${partitionName(partition.topic, partition.partition)} is being looked up: ask again soon`,
+      `The position of ${partitionName(partition.topic, partition.partition)} is still being looked up. Retry shortly.`,
     );
   }
 
@@ -438,7 +446,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (this.#group.isSubscribed || this.#reading.partitions.length > 0) return;
     throw new BarnabasError(
       'INVALID_REQUEST',
-      'there is nothing to read: subscribe to topics, or assign partitions and await it, first',
+      'The consumer has no subscription or assignment. Call subscribe(), or await assign(), first.',
     );
   }
 
@@ -478,7 +486,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (membership !== undefined) return membership;
     throw new BarnabasError(
       'UNKNOWN_MEMBER_ID',
-      `this consumer is not a member of group ${this.#options.groupId} now: it joins when records are asked for`,
+      `This consumer is not currently a member of group ${this.#options.groupId}. It joins when the application requests records.`,
     );
   }
 
@@ -493,22 +501,22 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (assigned !== undefined) return assigned;
     const name = partitionName(partition.topic, partition.partition);
     const advice = this.#group.isSubscribed
-      ? 'the group gives it to this consumer, or to another, once records are asked for; onAssigned tells'
-      : 'assign it first';
-    throw new BarnabasError('INVALID_REQUEST', `${name} is not assigned: ${advice}`);
+      ? 'The group assigns it to this or another consumer once the application requests records. Use onAssigned to be notified.'
+      : 'Assign it first.';
+    throw new BarnabasError('INVALID_REQUEST', `${name} is not assigned to this consumer. ${advice}`);
   }
 
   #checkGroup(): void {
     if (this.#options.groupId !== '') return;
-    throw new BarnabasError('INVALID_GROUP_ID', 'this consumer has no group: give it the option groupId');
+    throw new BarnabasError('INVALID_GROUP_ID', 'This consumer has no group. Set the groupId option.');
   }
 
   #checkOpen(): void {
-    if (this.#loop.isClosed) throw new BarnabasError('INVALID_REQUEST', 'the consumer is closed');
+    if (this.#loop.isClosed) throw new BarnabasError('INVALID_REQUEST', 'The consumer is closed');
   }
 
   #checkNotLeft(): void {
-    if (this.#hasLeft) throw new BarnabasError('INVALID_REQUEST', 'the consumer is closed');
+    if (this.#hasLeft) throw new BarnabasError('INVALID_REQUEST', 'The consumer is closed');
   }
 }
 

@@ -252,7 +252,7 @@ test('a callback that throws is not taken for a commit that failed', async () =>
   });
   await until(() => warn.mock.calls.length > 0);
   expect([warn.mock.calls.map(([message]) => message), committed(0)]).toEqual([
-    ['a callback of commitAsync threw and was passed over'],
+    [expect.stringContaining('commitAsync callback')],
     0,
   ]);
   warn.mockRestore();
@@ -267,7 +267,10 @@ describe('a commit of where everything stands', () => {
     const batches = one.batches();
     await harness.run(batches.next());
     await until(() => group().members.size === 0);
-    const refused = { errorName: 'UNKNOWN_MEMBER_ID', message: expect.stringContaining('t-0 cannot be committed') };
+    const refused = {
+      errorName: 'UNKNOWN_MEMBER_ID',
+      message: expect.stringContaining('Cannot commit offsets for t-0'),
+    };
     await expect(harness.run(one.commit())).rejects.toMatchObject(refused);
     const told: unknown[] = [];
     one.commitAsync(undefined, (error) => told.push(error));

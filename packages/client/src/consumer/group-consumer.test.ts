@@ -442,7 +442,7 @@ describe('an application', () => {
     append(0, 3);
     const reader = new Reader(one, undefined, false);
     await until(() => reader.failure !== undefined);
-    expect(String(reader.failure)).toContain('a rebalance listener failed: no');
+    expect(String(reader.failure)).toContain('rebalance listener failed: no');
     const again = new Reader(one, undefined, false);
     await until(() => again.records.length === 3);
   });
@@ -489,7 +489,7 @@ describe('a partition whose beginning cannot be found out', () => {
     await until(() => one.failure !== undefined);
     expect(one.failure).toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
-      message: expect.stringMatching(/^where t-\d begins cannot be found out/) as string,
+      message: expect.stringMatching(/start position of t-\d/) as string,
     });
     stop();
     const again = new Reader(one.consumer, undefined, false);
@@ -527,7 +527,7 @@ describe('checks of options', () => {
 
   test('who reads nothing is told, also after a subscription that was refused', async () => {
     start();
-    const nothing = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('there is nothing to read') };
+    const nothing = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('no subscription or assignment') };
     const one = consumer();
     await expect(harness.run(one.batches().next())).rejects.toMatchObject(nothing);
     await expect(harness.run(one.run({ eachRecord: () => undefined }))).rejects.toMatchObject(nothing);
@@ -559,13 +559,13 @@ describe('checks of options', () => {
     expect(() => one.subscribe([])).toThrow('at least one topic');
     expect(() => one.subscribe(/a/i)).toThrow(expect.objectContaining({ errorName: 'INVALID_REGULAR_EXPRESSION' }));
     one.subscribe('t');
-    await expect(one.assign([{ topic: 't', partition: 0 }])).rejects.toThrow('unsubscribe before assign');
+    await expect(one.assign([{ topic: 't', partition: 0 }])).rejects.toThrow('unsubscribe() first');
     expect(() => one.position({ topic: 't', partition: 0 })).toThrow('t-0 is not assigned: the group gives it');
     const two = consumer();
     await harness.run(two.assign([{ topic: 't', partition: 0, position: 'earliest' }]));
-    expect(() => two.subscribe('t')).toThrow('assign([]) before subscribe');
+    expect(() => two.subscribe('t')).toThrow('assign([]) first');
     expect(() => harness.client.consumer({ sessionTimeoutMs: 1 } as ConsumerOptions)).toThrow(
-      'unknown consumer option',
+      'Unknown consumer option',
     );
   });
 });
@@ -626,7 +626,7 @@ test('what is revoked by closing may be committed by its listener', async () => 
   await until(() => reader.records.length === 5);
   await harness.run(one.close());
   expect(committed(0)).toBe(4);
-  await expect(one.commit()).rejects.toThrow('the consumer is closed');
+  await expect(one.commit()).rejects.toThrow('consumer is closed');
 });
 
 test('closing takes no longer than it may', async () => {

@@ -117,7 +117,7 @@ export class GroupConsumer {
       },
       {
         onJoined: ({ memberId, memberEpoch }) =>
-          router.environment.logger.info('joined a group', { group: options.groupId, memberId, memberEpoch }),
+          router.environment.logger.info('Joined group', { group: options.groupId, memberId, memberEpoch }),
         onHeard: () => reading.signal(),
         onAssigned: (partitions, committed) => this.#onAssigned(membership, partitions, committed),
         onRevoked: (partitions, graceMs) => this.#onRevoked(membership, partitions, graceMs),
@@ -218,10 +218,10 @@ export class GroupConsumer {
     const lost = reading.partitions;
     reading.remove(lost);
     commits.forget(lost, membership);
-    router.environment.logger.warn('a consumer has lost its membership in a group, and joins again', {
+    router.environment.logger.warn('Consumer lost its group membership and is rejoining', {
       group: options.groupId,
       error: error.message,
-      action: 'look for a consumer that stood still, or a network that did; what was not committed is read again',
+      action: 'check for a stalled consumer or a network outage; uncommitted records are redelivered',
     });
     this.#tellLost(lost);
   }
@@ -252,12 +252,12 @@ export class GroupConsumer {
     const membership = this.#membership;
     if (membership === undefined) return;
     router.environment.logger.warn(
-      'the application has not come back for max.poll.interval.ms: its consumer leaves the group',
+      'Consumer is leaving the group because the application did not poll within max.poll.interval.ms',
       {
         group: options.groupId,
         maxPollIntervalMs: options.maxPollIntervalMs,
         action:
-          'make handling shorter, take fewer records at a time, or raise maxPollIntervalMs; it joins again when the application comes back',
+          'shorten processing, fetch fewer records at a time, or raise maxPollIntervalMs; the consumer rejoins at the next poll',
       },
     );
     const partitions = reading.partitions;
@@ -296,7 +296,8 @@ export class GroupConsumer {
       const error = listenerThrew(thrown);
       // The listener used a partition that was lost in the meantime. That is not its fault, and it is notified next.
       const isLate = error.errorName === 'INVALID_REQUEST' && partitions.some(({ isGone }) => isGone);
-      if (isLate) this.#parts.router.environment.logger.debug('a rebalance was over before its listener', { error });
+      if (isLate)
+        this.#parts.router.environment.logger.debug('Rebalance finished before its listener returned', { error });
       else this.#parts.reading.fail(error);
     }
   }
@@ -339,5 +340,5 @@ function toGiven({ topic, partition, assignedTopicId: topicId = '' }: AssignedPa
 
 function listenerThrew(thrown: unknown): BarnabasError {
   const { errorName, message } = toBarnabasError(thrown);
-  return new BarnabasError(errorName, `a rebalance listener failed: ${message}`, undefined, { cause: thrown });
+  return new BarnabasError(errorName, `A rebalance listener failed: ${message}`, undefined, { cause: thrown });
 }

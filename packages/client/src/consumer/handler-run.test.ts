@@ -171,7 +171,7 @@ test('a signal ends a run: what is being handled is waited for, the rest is for 
   await until(() => handlers.open.length === 1);
   stop.abort();
   await pass(100);
-  expect(() => one[Symbol.asyncIterator]()).toThrow('being read already');
+  expect(() => one[Symbol.asyncIterator]()).toThrow('already being read');
   handlers.end('0/0');
   expect(await harness.run(ended)).toBeUndefined();
   const { value } = (await harness.run(one[Symbol.asyncIterator]().next())) as IteratorResult<ConsumerRecord>;

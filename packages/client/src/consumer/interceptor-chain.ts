@@ -33,8 +33,8 @@ export class InterceptorChain {
     try {
       return call();
     } catch (error) {
-      const action = 'correct the interceptor';
-      this.#logger.warn('a consumer interceptor threw and was passed over', { where, error, action });
+      const action = 'fix the interceptor';
+      this.#logger.warn('Ignored an error thrown by a consumer interceptor', { where, error, action });
       return undefined;
     }
   }

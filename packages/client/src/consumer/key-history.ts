@@ -52,7 +52,7 @@ async function readPage(
     send: (channel, entries, options) =>
       Promise.all(entries.map((entry) => channel.client(v1.LogServiceDefinition).readKey(entry, options))),
   });
-  if (page === undefined || page instanceof BarnabasError) throw page ?? new Error('no answer');
+  if (page === undefined || page instanceof BarnabasError) throw page ?? new Error('The response has no result');
   return page;
 }
 

@@ -84,9 +84,12 @@ function check({ topic, partition, spec }: OffsetQuestion): void {
   if (typeof spec !== 'object') return;
   const value = 'atOffset' in spec ? spec.atOffset : spec.timestamp;
   if (Number.isSafeInteger(value) && value >= 0) return;
-  const what = 'atOffset' in spec ? 'an offset is a whole number' : 'a time is a whole number of milliseconds';
-  const asked = `${partitionName(topic, partition)} cannot be asked for ${String(value)}`;
-  throw new BarnabasError('INVALID_REQUEST', `${asked}: ${what} from 0`);
+  const what =
+    'atOffset' in spec
+      ? 'an offset must be a non-negative integer'
+      : 'a timestamp must be a non-negative integer in milliseconds';
+  const asked = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
+  throw new BarnabasError('INVALID_REQUEST', `${asked}: ${what}`);
 }
 
 function toEntry(

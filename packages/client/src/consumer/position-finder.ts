@@ -76,12 +76,12 @@ export class PositionFinder {
   goBack(assigned: AssignedPartition, divergingOffset: number): void {
     const { topic, partition, position } = assigned;
     const to = Math.min(position, divergingOffset);
-    this.#router.environment.logger.warn('records that were read are no longer in the log', {
+    this.#router.environment.logger.warn('Detected log truncation: consumed records are no longer in the log', {
       partition: partitionName(topic, partition),
       from: position,
       to,
       action:
-        'a leader was elected without them, or the topic was recreated: look at unclean.leader.election.enable, and at what was made of them',
+        'a leader was elected without them, or the topic was recreated; check unclean.leader.election.enable and any results derived from those records',
     });
     this.#goOnFrom(assigned, to);
   }
@@ -112,19 +112,19 @@ export class PositionFinder {
     const facts = { partition: partitionName(topic, partition), from, to };
     if (from < start && to > start) {
       const which = `${facts.partition} from offset ${start} to ${to - 1}`;
-      logger.warn('records that were not read are skipped: those before them were deleted', {
+      logger.warn('Skipped unread records because earlier records were deleted', {
         ...facts,
         skippedFrom: start,
-        action: `auto.offset.reset is ${this.#options.autoOffsetReset}: without it, or with earliest, ${which} would be read`,
+        action: `auto.offset.reset is ${this.#options.autoOffsetReset}; leave it unset or use earliest to read ${which}`,
       });
       return;
     }
-    logger.warn('a position was out of range and has been reset', {
+    logger.warn('Reset a position that was out of range', {
       ...facts,
       action:
         from < start
-          ? `${facts.partition} goes on at offset ${to}, the oldest that is left: if records were lost to retention, raise it or consume faster`
-          : `${facts.partition} goes on at offset ${to}: look whether the topic has lost records`,
+          ? `${facts.partition} resumes at offset ${to}, the earliest available; if retention deleted unread records, increase it or consume faster`
+          : `${facts.partition} resumes at offset ${to}; check whether the topic has lost records`,
     });
   }
 
@@ -173,7 +173,7 @@ export class PositionFinder {
 function nothingCommitted(groupId: string, { topic, partition }: AssignedPartition): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `group ${groupId} has committed nothing for ${partitionName(topic, partition)}, and auto.offset.reset is none: seek`,
+    `Group ${groupId} has no committed offset for ${partitionName(topic, partition)}, and auto.offset.reset is none. Seek to an offset.`,
     { topic, partition },
   );
 }

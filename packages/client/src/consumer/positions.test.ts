@@ -89,7 +89,7 @@ test('seek, also in the middle of a batch and of a loop', async () => {
   await harness.run(loop());
   expect(seen).toEqual([0, 1, 2, 15, 16, 1, 2, 3]);
   expect(() => consumer.seek({ topic: 't', partition: 9 }, 0)).toThrow('not assigned');
-  expect(() => consumer.seek(T0, -1)).toThrow('whole number');
+  expect(() => consumer.seek(T0, -1)).toThrow('non-negative integer');
 });
 
 test('a seek that is being looked up outlives a pause, and gives way to a later seek', async () => {

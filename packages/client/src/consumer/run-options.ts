@@ -59,12 +59,12 @@ export function resolveRunOptions(given: RunOptions): ResolvedRunOptions {
   const options = resolveOptions('run', RUN_OPTIONS, given);
   const { eachRecord, eachBatch, orderBy } = options;
   if ((eachRecord === undefined) === (eachBatch === undefined)) {
-    throw new BarnabasError('INVALID_CONFIG', 'run takes one handler: eachRecord or eachBatch');
+    throw new BarnabasError('INVALID_CONFIG', 'run() requires exactly one handler: eachRecord or eachBatch');
   }
   if (eachBatch !== undefined && orderBy === 'key') {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      'run option orderBy must be partition with eachBatch: a batch holds many keys',
+      'run option orderBy must be partition when eachBatch is used, because a batch contains many keys',
     );
   }
   return options;

@@ -50,7 +50,7 @@ export async function startOffset(parts: StartPositionsParts, assignment: Assign
   const position = checkedPosition(assignment, parts);
   const [found] = await lookUp(parts, [assignment], [position], options.defaultApiTimeoutMs);
   if (typeof found === 'number') return found;
-  throw found ?? new BarnabasError('UNKNOWN_SERVER_ERROR', 'an offset that was asked for has no answer');
+  throw found ?? new BarnabasError('UNKNOWN_SERVER_ERROR', 'The response has no entry for a requested offset');
 }
 
 /**
@@ -138,6 +138,6 @@ function specOf(position: Position | undefined): OffsetSpec {
 function illegal(what: string, why: string): BarnabasError {
   return new BarnabasError(
     'INVALID_REQUEST',
-    `${what} cannot be assigned: ${why}. A partition is a whole number from 0; a position is earliest, latest, {offset} or {timestamp}`,
+    `Cannot assign ${what}: ${why}. A partition must be a non-negative integer, and a position must be earliest, latest, {offset} or {timestamp}.`,
   );
 }

@@ -55,7 +55,7 @@ function named(topics: readonly string[], listener: RebalanceListener): Subscrip
   if (isNames && topics.length > 0) return { topics: [...new Set(topics)], pattern: '', listener };
   throw new BarnabasError(
     'INVALID_REQUEST',
-    'subscribe takes at least one topic name, or a pattern; unsubscribe ends a subscription',
+    'subscribe() requires at least one topic name or a pattern. Use unsubscribe() to end a subscription.',
   );
 }
 
@@ -63,10 +63,10 @@ function matching(pattern: string | RegExp, listener: RebalanceListener): Subscr
   if (pattern instanceof RegExp && pattern.flags !== '') {
     throw new BarnabasError(
       'INVALID_REGULAR_EXPRESSION',
-      `a pattern of topics has no flags: /${pattern.source}/${pattern.flags}`,
+      `A topic pattern must not have flags: /${pattern.source}/${pattern.flags}`,
     );
   }
   const source = pattern instanceof RegExp ? pattern.source : pattern;
   if (typeof source === 'string' && source !== '') return { topics: [], pattern: source, listener };
-  throw new BarnabasError('INVALID_REQUEST', 'a pattern of topics is not empty');
+  throw new BarnabasError('INVALID_REQUEST', 'A topic pattern must not be empty');
 }

@@ -8,7 +8,7 @@ let warnings: () => string[];
 beforeEach(async () => {
   harness = new Harness({ topics: { t: 3 }, brokers: 3 });
   const warn = jest.spyOn(harness.environment.logger, 'warn');
-  warnings = () => warn.mock.calls.map(([message]) => message).filter((message) => message.includes('cannot read'));
+  warnings = () => warn.mock.calls.map(([message]) => message).filter((message) => message.includes('Cannot read'));
   const producer = harness.client.producer();
   await harness.run(Promise.all([0, 1, 2].map((partition) => producer.send({ topic: 't', partition, value: 'v' }))));
   harness.cluster.moveLeader('t', 2, -1);
@@ -54,7 +54,7 @@ test.each(WAYS)('%s partitions are read without the one that has no leader, whic
   expect(await harness.run(take(consumer, 2))).toEqual([0, 1]);
   const next = take(consumer, 1);
   await harness.pass(30_000);
-  expect(warnings()).toEqual(['cannot read t-2 now, and goes on with the others']);
+  expect(warnings()).toEqual([expect.stringContaining('Cannot read t-2 ')]);
   harness.cluster.moveLeader('t', 2, 1);
   expect(await harness.run(next)).toEqual([2]);
   await harness.pass(200_000);
@@ -69,7 +69,7 @@ test('a leader that is lost while its partition is read is told as well', async 
   const next = take(consumer, 1);
   harness.cluster.stopBroker(3);
   await harness.pass(10_000);
-  expect(warnings()).toEqual(['cannot read t-2 now, and goes on with the others']);
+  expect(warnings()).toEqual([expect.stringContaining('Cannot read t-2 ')]);
   harness.cluster.startBroker(3);
   await harness.run(harness.client.producer().send({ topic: 't', partition: 2, value: 'w' }));
   expect(await harness.run(next)).toEqual([2]);
@@ -79,7 +79,7 @@ test('a seek to an end that cannot be looked up is made when it can', async () =
   const consumer = harness.client.consumer();
   await harness.run(consumer.assign(ALL));
   await harness.run(consumer.seekToBeginning());
-  expect(() => consumer.position({ topic: 't', partition: 2 })).toThrow('is being looked up');
+  expect(() => consumer.position({ topic: 't', partition: 2 })).toThrow('being looked up');
   harness.cluster.moveLeader('t', 2, 1);
   expect(await harness.run(take(consumer, 3))).toEqual([0, 1, 2]);
 });

@@ -51,9 +51,9 @@ export class UnreadablePartitions {
     this.#warnedMs = new Map(lasting.map((assigned) => [assigned, this.#warnedMs.get(assigned) ?? nowMs]));
     if (news.length === 0) return;
     for (const assigned of news) this.#warnedMs.set(assigned, nowMs);
-    this.#environment.logger.warn(`cannot read ${namesOf(news)} now, and goes on with the others`, {
+    this.#environment.logger.warn(`Cannot read ${namesOf(news)} at present; continuing with the other partitions`, {
       partitions: news.length,
-      action: 'look at why there is no leader, or none that answers: barnabas topics describe --unavailable',
+      action: 'check for a missing or unresponsive leader with "barnabas topics describe --unavailable"',
     });
   }
 }

@@ -251,7 +251,7 @@ export class FetchSession {
 function topicRecreated({ topic, partition, nextOffset }: PartitionFetcher): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
-    `topic ${topic} was deleted and created again: what was read of partition ${partition} up to offset ${nextOffset} is gone`,
+    `Topic ${topic} was deleted and recreated. The records consumed from partition ${partition} up to offset ${nextOffset} no longer exist.`,
     { topic, partition, divergingEpoch: -1, divergingOffset: 0 },
   );
 }

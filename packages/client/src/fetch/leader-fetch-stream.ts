@@ -123,7 +123,7 @@ export class LeaderFetchStream {
   }
 
   #ended(): BarnabasError {
-    return new BarnabasError('NETWORK_EXCEPTION', `the fetch stream to ${this.address} ended`, {
+    return new BarnabasError('NETWORK_EXCEPTION', `The fetch stream to ${this.address} ended`, {
       address: this.address,
     });
   }

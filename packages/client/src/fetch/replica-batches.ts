@@ -52,7 +52,7 @@ export async function* readReplica(
   const { topic, topicId, partition, brokerId, offset } = position;
   await router.view.ensureTopic(topic, { timeoutMs: idleMs, allowAutoTopicCreation: false });
   const broker = router.view.broker(brokerId);
-  if (broker === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', `broker ${brokerId} is not registered`);
+  if (broker === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', `Broker ${brokerId} is not registered`);
   const stream = router.channel(broker.address).client(v1.LogServiceDefinition).fetch({});
   const inbox = new Inbox(() => noAnswer(position, broker.address));
   stream.handle({
@@ -115,7 +115,7 @@ class Inbox {
 function noAnswer({ topic, partition, brokerId }: ReplicaPosition, address: string): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
-    `broker ${brokerId} at ${address} does not answer of ${partitionName(topic, partition)}`,
+    `Broker ${brokerId} at ${address} did not respond to a fetch of ${partitionName(topic, partition)}`,
     { brokerId, address, topic, partition },
   );
 }

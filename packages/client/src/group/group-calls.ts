@@ -89,9 +89,9 @@ export class GroupCalls {
 
   #noticeOf({ message }: BarnabasError): WaitNotice {
     return {
-      message: `the coordinator of group ${this.groupId} does not answer`,
+      message: `The coordinator of group ${this.groupId} is not responding`,
       error: message,
-      action: 'start the brokers that are missing ("barnabas topics describe --unavailable"); it is asked again',
+      action: 'start the missing brokers (see "barnabas topics describe --unavailable"); the client keeps retrying',
     };
   }
 
@@ -197,17 +197,17 @@ function isAborted(signal: AbortSignal | undefined): boolean {
 function noCoordinator(groupId: string, { topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',
-    `the coordinator of group ${groupId}, the leader of ${topic}-${partition}, cannot be reached`,
+    `The coordinator of group ${groupId} (the leader of ${topic}-${partition}) is unreachable`,
     { groupId, partition },
   );
 }
 
 function succeeded(groupId: string): BarnabasError {
-  return new BarnabasError('NOT_COORDINATOR', `the coordinator of group ${groupId} has been succeeded`, { groupId });
+  return new BarnabasError('NOT_COORDINATOR', `The coordinator of group ${groupId} has changed`, { groupId });
 }
 
 function broken(groupId: string): BarnabasError {
-  return new BarnabasError('REQUEST_TIMED_OUT', `the call to the coordinator of group ${groupId} was given up`, {
+  return new BarnabasError('REQUEST_TIMED_OUT', `The call to the coordinator of group ${groupId} was abandoned`, {
     groupId,
   });
 }

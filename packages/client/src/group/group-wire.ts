@@ -109,7 +109,7 @@ export function fromOutcome(
   result: v1.CommittedOffsetResult | undefined,
 ): CommitOutcome {
   if (result !== undefined) return { topic, partition, error: result.error && errorFromProto(result.error) };
-  const message = `the coordinator left ${partitionName(topic, partition)} out of its answer`;
+  const message = `The coordinator's response has no entry for ${partitionName(topic, partition)}`;
   return { topic, partition, error: new BarnabasError('UNKNOWN_SERVER_ERROR', message) };
 }
 

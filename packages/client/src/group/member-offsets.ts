@@ -204,7 +204,7 @@ function isSameLife(one: MemberIdentity, other: MemberIdentity): boolean {
 function notItsTurn(groupId: string): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
-    `offsets of group ${groupId} were not committed: the commit before had no answer in time`,
+    `Offsets of group ${groupId} were not committed because the previous commit timed out`,
     { groupId },
   );
 }
@@ -212,7 +212,7 @@ function notItsTurn(groupId: string): BarnabasError {
 function gone({ errorName }: BarnabasError, { topic, partition, offset }: OffsetOfMember): BarnabasError {
   return new BarnabasError(
     errorName,
-    `there is no ${partitionName(topic, partition)}, or its topic was deleted: offset ${offset} of it is not committed`,
+    `Cannot commit offset ${offset} of ${partitionName(topic, partition)}: the partition does not exist, or its topic was deleted`,
     { topic, partition },
   );
 }
@@ -220,7 +220,7 @@ function gone({ errorName }: BarnabasError, { topic, partition, offset }: Offset
 function notAMember(groupId: string): BarnabasError {
   return new BarnabasError(
     'UNKNOWN_MEMBER_ID',
-    `this consumer is not a member of group ${groupId} now: its partitions are another's already, or will be, and what was not committed will be read again`,
+    `This consumer is no longer a member of group ${groupId}. Its partitions have been or will be reassigned, and uncommitted records will be redelivered.`,
     { groupId },
   );
 }

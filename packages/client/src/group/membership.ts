@@ -247,11 +247,11 @@ export class Membership {
         return;
       case 'waiting':
         this.#router.environment.logger.warn(
-          'another member has this group.instance.id: waiting for its session to end',
+          'Another member has this group.instance.id; waiting for its session to expire',
           {
             group: this.#calls.groupId,
             error: effect.error.message,
-            action: 'stop the other member, or give each its own group.instance.id',
+            action: 'stop the other member, or give each member a unique group.instance.id',
           },
         );
         if (!this.#isSilent) this.#listener.onWaiting?.(effect.error);
@@ -371,10 +371,10 @@ export class Membership {
 
   #logLeaving(error: BarnabasError | undefined): void {
     if (error === undefined) return;
-    this.#router.environment.logger.warn('a group could not be told that a member has left', {
+    this.#router.environment.logger.warn('Failed to notify the coordinator that a member left the group', {
       group: this.#calls.groupId,
       error: error.message,
-      action: 'nothing: its partitions go to others when its session is over',
+      action: 'no action is needed; its partitions are reassigned when its session expires',
     });
   }
 
@@ -384,5 +384,7 @@ export class Membership {
 }
 
 function notHeardOf(groupId: string): BarnabasError {
-  return new BarnabasError('REQUEST_TIMED_OUT', `nothing is heard of a member of group ${groupId}`, { groupId });
+  return new BarnabasError('REQUEST_TIMED_OUT', `The client of a member of group ${groupId} is not responding`, {
+    groupId,
+  });
 }

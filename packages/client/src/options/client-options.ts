@@ -72,12 +72,15 @@ export function resolveClientOptions(given: ClientOptions): Resolved {
   const options = resolveOptions('client', CLIENT_OPTIONS, given);
   const { connector, interceptors, tls, security } = options;
   if (tls !== undefined && security !== undefined) {
-    throw new BarnabasError('INVALID_CONFIG', 'client options tls and security say the same: give one of them');
+    throw new BarnabasError(
+      'INVALID_CONFIG',
+      'Client options tls and security are alternatives. Set only one of them.',
+    );
   }
   if (connector !== undefined && (interceptors.length > 0 || (tls ?? security) !== undefined)) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      'client options interceptors, tls and security belong to the connector where one is given: give them to it',
+      'Client options interceptors, tls and security cannot be combined with a connector. Pass them to the connector instead.',
     );
   }
   return { ...options, bootstrap: addresses(options.bootstrap) };

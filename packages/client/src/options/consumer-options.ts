@@ -110,8 +110,8 @@ function id(allowed: string): OptionType<string> {
 }
 
 export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
-  groupId: { kafka: 'group.id', type: id('a text of at most 255 characters'), default: '' },
-  groupInstanceId: { kafka: 'group.instance.id', type: id('a text of at most 255 characters'), default: '' },
+  groupId: { kafka: 'group.id', type: id('a string of at most 255 characters'), default: '' },
+  groupInstanceId: { kafka: 'group.instance.id', type: id('a string of at most 255 characters'), default: '' },
   groupRemoteAssignor: { kafka: 'group.remote.assignor', type: text, default: '' },
   enableAutoCommit: { kafka: 'enable.auto.commit', type: flag, default: true },
   autoCommitIntervalMs: { kafka: 'auto.commit.interval.ms', type: integer(1), default: 5_000 },

@@ -1,32 +1,36 @@
 /** Advice for Kafka client options that do not exist here. Consulted only for names that are in no option table. */
 
-const GIVE_TO_CLIENT = 'it is an option of BarnabasClient';
-const OF_THE_GROUP = 'groups have it: "barnabas configs alter --group GROUP --set consumer.';
+const GIVE_TO_CLIENT = 'set it on BarnabasClient';
+const OF_THE_GROUP = 'it is a group configuration; use "barnabas configs alter --group GROUP --set consumer.';
 
 const ANSWERS: Readonly<Record<string, string>> = {
-  'bootstrap.servers': `${GIVE_TO_CLIENT}, bootstrap`,
-  'client.id': `${GIVE_TO_CLIENT}, clientId`,
+  'bootstrap.servers': `${GIVE_TO_CLIENT} as bootstrap`,
+  'client.id': `${GIVE_TO_CLIENT} as clientId`,
   'session.timeout.ms': `${OF_THE_GROUP}session.timeout.ms=…"`,
   'heartbeat.interval.ms': `${OF_THE_GROUP}heartbeat.interval.ms=…"`,
-  'group.protocol': 'the cluster assigns partitions: leave it out',
-  'partition.assignment.strategy': 'it is groupRemoteAssignor here',
-  'key.serializer': 'keys are texts or bytes: encode them before send, with SchemaSerde for registered schemas',
-  'value.serializer': 'values are texts or bytes: encode them before send, with SchemaSerde for registered schemas',
-  'key.deserializer': 'keys are bytes: decode them as they come, with SchemaSerde for registered schemas',
-  'value.deserializer': 'values are bytes: decode them as they come, with SchemaSerde for registered schemas',
-  'compression.gzip.level': 'it is compressionLevel here',
-  'compression.zstd.level': 'it is compressionLevel here',
-  'compression.lz4.level': 'lz4 has one level here: leave it out',
-  'send.buffer.bytes': 'the system sizes its buffers: leave it out',
-  'receive.buffer.bytes': 'the system sizes its buffers: leave it out',
-  'metric.reporters': `${GIVE_TO_CLIENT}, environment.metrics`,
-  'connections.max.idle.ms': 'nodes close connections that are idle: leave it out',
-  'client.dns.lookup': 'every address of a host name is tried: leave it out',
-  'metadata.max.idle.ms': 'what is known of topics is kept: leave it out',
-  'exclude.internal.topics': 'patterns match no internal topics: leave it out',
-  'allow.auto.create.topics': 'consumers create no topics: leave it out',
-  retries: 'calls are tried again until defaultApiTimeoutMs is over: leave it out',
-  'metadata.recovery.strategy': 'the bootstrap addresses are always asked again: leave it out',
+  'group.protocol': 'omit it, because the cluster always assigns partitions',
+  'partition.assignment.strategy': 'use groupRemoteAssignor',
+  'key.serializer':
+    'keys must be strings or bytes; encode them before sending, using SchemaSerde for registered schemas',
+  'value.serializer':
+    'values must be strings or bytes; encode them before sending, using SchemaSerde for registered schemas',
+  'key.deserializer':
+    'keys are delivered as bytes; decode them in the application, using SchemaSerde for registered schemas',
+  'value.deserializer':
+    'values are delivered as bytes; decode them in the application, using SchemaSerde for registered schemas',
+  'compression.gzip.level': 'use compressionLevel',
+  'compression.zstd.level': 'use compressionLevel',
+  'compression.lz4.level': 'omit it, because lz4 has only one level',
+  'send.buffer.bytes': 'omit it, because the operating system sizes socket buffers',
+  'receive.buffer.bytes': 'omit it, because the operating system sizes socket buffers',
+  'metric.reporters': `${GIVE_TO_CLIENT} as environment.metrics`,
+  'connections.max.idle.ms': 'omit it, because nodes close idle connections',
+  'client.dns.lookup': 'omit it, because the client tries every address of a host name',
+  'metadata.max.idle.ms': 'omit it, because topic metadata is never evicted',
+  'exclude.internal.topics': 'omit it, because patterns never match internal topics',
+  'allow.auto.create.topics': 'omit it, because consumers never create topics',
+  retries: 'omit it, because calls are retried until defaultApiTimeoutMs expires',
+  'metadata.recovery.strategy': 'omit it, because the client always falls back to the bootstrap addresses',
 };
 
 /** Options of the connections, which all producers and consumers of a client share. */
@@ -48,7 +52,7 @@ export function answerTo(name: string): string | undefined {
   if (known !== undefined) return known[1];
   // The name may be in either form.
   const dotted = name.replace(/[A-Z]/g, (letter) => `.${letter.toLowerCase()}`);
-  if (CONNECTION.test(dotted)) return `${GIVE_TO_CLIENT}, ${camelCase(dotted)}`;
+  if (CONNECTION.test(dotted)) return `${GIVE_TO_CLIENT} as ${camelCase(dotted)}`;
   if (dotted.startsWith('metrics.')) return ANSWERS['metric.reporters'];
-  return SECURITY.test(dotted) ? `${GIVE_TO_CLIENT}: security: { '${dotted}': … }` : undefined;
+  return SECURITY.test(dotted) ? `${GIVE_TO_CLIENT} as security: { '${dotted}': … }` : undefined;
 }

@@ -44,17 +44,21 @@ export function resolveOptions<T extends object>(
 
 /** Builds the error for an invalid value, also for rules that span options or that only the owner can check. */
 export function illegalOption(owner: string, name: string, value: unknown, allowed: string): BarnabasError {
-  return new BarnabasError('INVALID_CONFIG', `${owner} option ${name} must be ${allowed}, not ${shown(value)}`, {
-    option: name,
-  });
+  return new BarnabasError(
+    'INVALID_CONFIG',
+    `Invalid ${owner} option: ${name} must be ${allowed}, not ${shown(value)}`,
+    {
+      option: name,
+    },
+  );
 }
 
 function unknownOption<T>(owner: string, table: OptionTable<T>, name: string): BarnabasError {
   const specs = Object.entries<OptionSpec<unknown>>(table);
   const byKafkaName = specs.find(([option, { kafka }]) => kafka === name || camelCase(kafka ?? option) === name);
   const nearest = byKafkaName?.[0] ?? nearestName(name, Object.keys(table));
-  const answer = (byKafkaName === undefined ? answerTo(name) : undefined) ?? `the nearest known one is ${nearest}`;
-  return new BarnabasError('INVALID_CONFIG', `unknown ${owner} option ${name}: ${answer}`, { option: name, nearest });
+  const answer = (byKafkaName === undefined ? answerTo(name) : undefined) ?? `did you mean ${nearest}?`;
+  return new BarnabasError('INVALID_CONFIG', `Unknown ${owner} option ${name}: ${answer}`, { option: name, nearest });
 }
 
 function shown(value: unknown): string {
@@ -85,7 +89,7 @@ function editDistance(from: string, to: string): number {
 /** An integer in a range. The default maximum is the largest signed 32-bit integer. */
 export function integer(min: number, max = 2 ** 31 - 1): OptionType<number> {
   return {
-    allowed: `a whole number from ${min} to ${max}`,
+    allowed: `an integer from ${min} to ${max}`,
     accepts: (value): value is number => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
   };
 }
@@ -96,7 +100,7 @@ export const flag: OptionType<boolean> = {
 };
 
 export const text: OptionType<string> = {
-  allowed: 'a text',
+  allowed: 'a string',
   accepts: (value): value is string => typeof value === 'string',
 };
 

@@ -48,7 +48,7 @@ test('an unknown option is refused with the nearest known one', () => {
   expect(nearest('linger.ms')).toBe('lingerMs');
   expect(nearest('maxInFlightRequestsPerConnection')).toBe('maxInFlight');
   expect(refusal(() => resolveProducerOptions({ lingerMS: 1 } as never)).message).toBe(
-    'unknown producer option lingerMS: the nearest known one is lingerMs',
+    'Unknown producer option lingerMS: did you mean lingerMs?',
   );
 });
 
@@ -90,15 +90,15 @@ test.each([
 test.each([
   [{ acks: 2 }, 'acks must be one of all, 1, 0, not 2'],
   [{ acks: '1' }, 'acks must be one of all, 1, 0, not 1'],
-  [{ lingerMs: -1 }, 'lingerMs must be a whole number from 0'],
-  [{ lingerMs: '5' }, 'lingerMs must be a whole number from 0'],
+  [{ lingerMs: -1 }, 'lingerMs must be an integer from 0'],
+  [{ lingerMs: '5' }, 'lingerMs must be an integer from 0'],
   [{ compressionType: 'brotli' }, 'compressionType must be one of none, gzip, snappy, lz4, zstd, not brotli'],
   [{ partitioner: 'sticky' }, 'partitioner must be a partitioner, not sticky'],
   [{ deliveryTimeoutMs: 100 }, 'deliveryTimeoutMs must be at least lingerMs + requestTimeoutMs (30005), not 100'],
   [{ bufferMemory: 100 }, 'batchSize must be at most bufferMemory (100), not 16384'],
-  [{ enableIdempotence: true, acks: 1 }, 'acks must be all with enableIdempotence, not 1'],
-  [{ enableIdempotence: true, maxInFlight: 6 }, 'maxInFlight must be at most 5 with enableIdempotence, not 6'],
-  [{ enableIdempotence: true, retries: 0 }, 'retries must be above 0 with enableIdempotence, not 0'],
+  [{ enableIdempotence: true, acks: 1 }, 'acks must be all when enableIdempotence is set, not 1'],
+  [{ enableIdempotence: true, maxInFlight: 6 }, 'maxInFlight must be at most 5 when enableIdempotence is set, not 6'],
+  [{ enableIdempotence: true, retries: 0 }, 'retries must be greater than 0 when enableIdempotence is set, not 0'],
   [{ compressionType: 'lz4', compressionLevel: 3 }, 'lz4 has no compression level'],
 ])('%j is refused', (options, message) => {
   const error = refusal(() => resolveProducerOptions(options as never));
@@ -133,5 +133,5 @@ test('bootstrap is a list or a text with commas, of addresses', () => {
 
 test('what belongs to a connector is not given beside one', () => {
   const error = refusal(() => resolveClientOptions({ connector: {} as never, interceptors: [{} as never] }));
-  expect(error.message).toContain('belong to the connector');
+  expect(error.message).toContain('Pass them to the connector');
 });

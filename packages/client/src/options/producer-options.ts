@@ -191,12 +191,13 @@ function checkSizes({ batchSize, bufferMemory }: Resolved): void {
 function idempotence({ acks, maxInFlight, retries, enableIdempotence: given, transactionalId }: Resolved): boolean {
   const isPossible = acks === 'all' && maxInFlight <= MAX_IN_FLIGHT_WITH_IDEMPOTENCE && retries > 0;
   if (transactionalId !== undefined && given === false) {
-    throw illegalOption('producer', 'enableIdempotence', false, 'true with transactionalId');
+    throw illegalOption('producer', 'enableIdempotence', false, 'true when transactionalId is set');
   }
   const enableIdempotence = transactionalId === undefined ? given : true;
   if (enableIdempotence !== true || isPossible) return enableIdempotence ?? isPossible;
-  if (acks !== 'all') throw illegalOption('producer', 'acks', acks, 'all with enableIdempotence');
-  if (retries === 0) throw illegalOption('producer', 'retries', retries, 'above 0 with enableIdempotence');
-  const allowed = `at most ${MAX_IN_FLIGHT_WITH_IDEMPOTENCE} with enableIdempotence`;
+  if (acks !== 'all') throw illegalOption('producer', 'acks', acks, 'all when enableIdempotence is set');
+  if (retries === 0)
+    throw illegalOption('producer', 'retries', retries, 'greater than 0 when enableIdempotence is set');
+  const allowed = `at most ${MAX_IN_FLIGHT_WITH_IDEMPOTENCE} when enableIdempotence is set`;
   throw illegalOption('producer', 'maxInFlight', maxInFlight, allowed);
 }

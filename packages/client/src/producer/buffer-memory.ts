@@ -95,7 +95,7 @@ export class BufferMemory {
 function tooLarge(bytes: number, bufferMemory: number): BarnabasError {
   return new BarnabasError(
     'MESSAGE_TOO_LARGE',
-    `a batch of ${bytes} bytes does not fit into the producer's buffer.memory (${bufferMemory} bytes): raise it, or send less at once`,
+    `A batch of ${bytes} bytes exceeds the producer's buffer.memory (${bufferMemory} bytes). Raise it, or send less data at a time.`,
     { bytes, bufferMemory },
   );
 }

@@ -31,7 +31,8 @@ export class ConditionalSender {
     const { clock } = this.router.environment;
     const [first] = sources;
     if (first === undefined) throw nothingToAppend();
-    if (acks !== 'all') throw new BarnabasError('INVALID_REQUEST', 'a condition needs a producer with acks=all');
+    if (acks !== 'all')
+      throw new BarnabasError('INVALID_REQUEST', 'A conditional append requires a producer with acks=all');
     const records = sources.map((source) => encodeRecord(source, clock.now()));
     const condition = toWire(given, records[0] as BatchRecord);
     const options = { timeoutMs: maxBlockMs, allowAutoTopicCreation: allowAutoCreateTopics };
@@ -41,7 +42,7 @@ export class ConditionalSender {
       const isThere = source.topic === first.topic && (source.partition ?? partition) === partition;
       const isKeyThere = index === 0 || this.#partitionOf(topic, source, records[index] as BatchRecord) === partition;
       if (!isThere || !isKeyThere)
-        throw new BarnabasError('INVALID_REQUEST', 'records on a condition go to one partition');
+        throw new BarnabasError('INVALID_REQUEST', 'All records of a conditional append must go to the same partition');
     });
     const { baseOffset, logAppendTimeMs } = await this.#appends.append({
       at: { topic: topic.name, partition },
@@ -76,10 +77,7 @@ export class ConditionalSender {
             ? 0
             : undefined);
     if (asked === undefined) {
-      throw new BarnabasError(
-        'INVALID_REQUEST',
-        'a record on a condition has a partition or a key: where would it hold?',
-      );
+      throw new BarnabasError('INVALID_REQUEST', 'A record in a conditional append must have a partition or a key');
     }
     if (asked < 0 || asked >= count) throw noSuchPartition({ topic: topic.name, partition: asked }, count);
     return asked;
@@ -87,5 +85,5 @@ export class ConditionalSender {
 }
 
 export function nothingToAppend(): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', 'an append has at least one record');
+  return new BarnabasError('INVALID_REQUEST', 'An append must have at least one record');
 }

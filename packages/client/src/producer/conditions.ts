@@ -9,13 +9,14 @@ export function toWire(condition: AppendCondition, first: Pick<BatchRecord, 'key
   const { expectedLastOffset, expectedEndOffset, expectedKeys = [] } = condition;
   const keys = expectedKeys.map(({ key, lastOffset }) => ({ key: Buffer.from(key as string), lastOffset }));
   if (expectedLastOffset !== undefined) {
-    if (first.key === null) throw refused('expectedLastOffset is about the key of the record, which has none');
+    if (first.key === null) throw refused('expectedLastOffset requires a record with a key');
     keys.unshift({ key: Buffer.from(first.key), lastOffset: expectedLastOffset });
   }
-  if (expectedEndOffset === undefined && keys.length === 0) throw refused('a condition names an offset');
+  if (expectedEndOffset === undefined && keys.length === 0)
+    throw refused('A condition must specify at least one expected offset');
   for (const offset of [expectedEndOffset ?? 0, ...keys.map(({ lastOffset }) => lastOffset)]) {
     if (!Number.isSafeInteger(offset) || offset < -1)
-      throw refused(`an expected offset is a whole number from -1, not ${offset}`);
+      throw refused(`An expected offset must be an integer of at least -1, not ${offset}`);
   }
   return { expectedEndOffset, keys };
 }

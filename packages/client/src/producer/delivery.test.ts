@@ -522,7 +522,7 @@ describe('delivery.timeout.ms', () => {
     await settle();
     const failure = await harness.run(failureOf(producer.send({ topic: 't', value: 'v' })));
     expect(failure.errorName).toBe('REQUEST_TIMED_OUT');
-    expect(failure.message).toContain('no leader could be reached');
+    expect(failure.message).toContain('leader was unreachable');
   });
 
   test('after a batch that may or may not be there, the next ones arrive once', async () => {

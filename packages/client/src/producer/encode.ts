@@ -18,7 +18,10 @@ export function encodeRecord(record: ProducerRecord, nowMs: number): BatchRecord
 function toBytes(value: RecordBytes, what: string): Uint8Array {
   if (typeof value === 'string') return Buffer.from(value, 'utf8');
   if (value instanceof Uint8Array) return value;
-  throw new BarnabasError('INVALID_RECORD', `the ${what} of a record must be text, bytes or null, not ${typeof value}`);
+  throw new BarnabasError(
+    'INVALID_RECORD',
+    `The ${what} of a record must be a string, bytes or null, not ${typeof value}`,
+  );
 }
 
 function encodeHeaders(headers: ProducerHeaders): readonly RecordHeader[] {
@@ -26,7 +29,7 @@ function encodeHeaders(headers: ProducerHeaders): readonly RecordHeader[] {
     ? (headers as readonly { readonly key: string; readonly value: RecordBytes | null }[])
     : Object.entries(headers as Readonly<Record<string, RecordBytes | null>>).map(([key, value]) => ({ key, value }));
   return list.map(({ key, value }) => {
-    if (typeof key !== 'string') throw new BarnabasError('INVALID_RECORD', 'the name of a header must be text');
+    if (typeof key !== 'string') throw new BarnabasError('INVALID_RECORD', 'A header name must be a string');
     return { key, value: value === null ? null : toBytes(value, `header ${key}`) };
   });
 }

@@ -52,7 +52,7 @@ export class PartitionSequences {
 
   /** Assigns the producer state of the next batch. */
   assign(recordCount: number): ProducerState {
-    assert(this.mayAssign, 'no numbers are given while a gap is unresolved');
+    assert(this.mayAssign, 'sequence numbers are not assigned while a gap is unresolved');
     const state = { ...this.#current(), baseSequence: this.#next };
     this.#next = sequenceAfter(state, recordCount).baseSequence;
     return state;
@@ -101,7 +101,7 @@ export class PartitionSequences {
 
   #current(): ProducerId {
     this.#id ??= this.#ids.get(this.#staleId);
-    assert(this.#id !== undefined, 'there is a producer id when numbers are given');
+    assert(this.#id !== undefined, 'a producer id exists when sequence numbers are assigned');
     return this.#id;
   }
 }

@@ -100,7 +100,7 @@ export class ProducerBatch implements OutboundBatch {
     const record = markerRecord({ outcome: 'commit', coordinatorEpoch: -1, timestamp });
     // The caller that commits learns the outcome from `onSettled`.
     const isTaken = marker.tryAppend(record, undefined, (settled) => void Promise.resolve(settled).catch(() => {}));
-    assert(isTaken, 'a marker fits into its batch');
+    assert(isTaken, 'a marker fits in its batch');
     return marker;
   }
 
@@ -145,7 +145,7 @@ export class ProducerBatch implements OutboundBatch {
 
   /** Encodes the batch. */
   seal(given: ProducerState = NO_PRODUCER): void {
-    assert(this.#builder !== undefined, 'a batch is sealed once');
+    assert(this.#builder !== undefined, 'a batch is sealed only once');
     const state: BatchState = this.isDirect
       ? { ...given, isTransactional: false }
       : this.isMarker
@@ -178,7 +178,7 @@ export class ProducerBatch implements OutboundBatch {
     records.forEach((record, index) => {
       const resolve = this.#resolves[index] as Resolve;
       const isTaken = halves[index < half ? 0 : 1].tryAppend(record, this.#sources[index], resolve);
-      assert(isTaken, 'half of a batch fits into a batch');
+      assert(isTaken, 'half of a batch fits in a batch');
     });
     halves[0].seal(this.#state);
     halves[1].seal(sequenceAfter(this.#state, half));

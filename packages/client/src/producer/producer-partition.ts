@@ -216,7 +216,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
   #perhapsWritten({ recordCount }: B, { errorName, message, facts }: BarnabasError): BarnabasError {
     return new BarnabasError(
       errorName,
-      `${message}. An earlier attempt had no clear answer, so that ${recordCount} records may have been written: look for them before you send them again`,
+      `An earlier attempt had an unknown outcome, so ${recordCount} ${recordCount === 1 ? 'record' : 'records'} may have been written. Check the log before you resend. The last attempt failed with: ${message}`,
       { ...facts, records: recordCount },
     );
   }
@@ -225,7 +225,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     const { topic, partition } = this.#parts;
     return new BarnabasError(
       'REQUEST_TIMED_OUT',
-      `${batch.recordCount} records for ${partitionName(topic, partition)} could not be sent in delivery.timeout.ms: no leader could be reached, or it was too busy`,
+      `Could not send ${batch.recordCount} ${batch.recordCount === 1 ? 'record' : 'records'} to ${partitionName(topic, partition)} within delivery.timeout.ms: the leader was unreachable or too busy`,
       { topic, partition, records: batch.recordCount },
     );
   }

@@ -109,7 +109,7 @@ export class ProducerTopic implements PartitionerTopic {
 
   #checked(partition: number): number {
     if (!Number.isInteger(partition) || partition < 0) {
-      throw new BarnabasError('INVALID_PARTITIONS', `a partition is a whole number from 0, not ${partition}`);
+      throw new BarnabasError('INVALID_PARTITIONS', `A partition must be a non-negative integer, not ${partition}`);
     }
     if (partition < this.#partitionCount) return partition;
     // The partition may have just been added.

@@ -333,7 +333,7 @@ export class Producer {
     const ended = this.#end();
     await (timeoutMs === Number.POSITIVE_INFINITY ? ended : Promise.race([ended, sleep(timers, timeoutMs)]));
     this.#transactions?.close();
-    const error = new BarnabasError('REQUEST_TIMED_OUT', 'the producer was closed before the acknowledgement came');
+    const error = new BarnabasError('REQUEST_TIMED_OUT', 'The producer was closed before the acknowledgement arrived');
     this.#stopListening();
     this.#accumulator.abort(error);
     this.#dispatcher.close(error);
@@ -380,14 +380,15 @@ export class Producer {
   #transactional(): Transactions {
     if (this.#closing !== undefined) throw closed();
     if (this.#transactions !== undefined) return this.#transactions;
-    throw new BarnabasError('INVALID_REQUEST', 'this producer has no transactions: give it the option transactionalId');
+    throw new BarnabasError('INVALID_REQUEST', 'This producer is not transactional. Set the transactionalId option.');
   }
 
   #abortFailed(error: unknown): void {
-    this.#router.environment.logger.warn('a transaction could not be aborted', {
+    this.#router.environment.logger.warn('Failed to abort transaction', {
       transactionalId: this.#options.transactionalId,
       error,
-      action: 'nothing: the cluster aborts it after transaction.timeout.ms, or when this producer begins the next one',
+      action:
+        'no action is needed; the cluster aborts it after transaction.timeout.ms, or when this producer begins its next transaction',
     });
   }
 
@@ -448,10 +449,10 @@ export class Producer {
   }
 
   #interceptorFailed(where: string, error: unknown): void {
-    this.#router.environment.logger.warn('a producer interceptor threw and was passed over', {
+    this.#router.environment.logger.warn('Ignored an error thrown by a producer interceptor', {
       where,
       error,
-      action: 'correct the interceptor',
+      action: 'fix the interceptor',
     });
   }
 }
@@ -464,5 +465,5 @@ function traced(options: ResolvedProducerOptions, { environment }: ClusterRouter
 }
 
 function closed(): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', 'the producer is closed');
+  return new BarnabasError('INVALID_REQUEST', 'The producer is closed');
 }

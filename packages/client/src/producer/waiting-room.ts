@@ -202,7 +202,7 @@ export class WaitingRoom {
     const { maxBlockMs, bufferMemory } = this.#parts;
     return new BarnabasError(
       'REQUEST_TIMED_OUT',
-      `buffer.memory (${bufferMemory} bytes) was full for max.block.ms (${maxBlockMs} ms): wait for drained() before sending more`,
+      `buffer.memory (${bufferMemory} bytes) was full for max.block.ms (${maxBlockMs} ms). Await drained() before sending more records.`,
       { bufferMemory, maxBlockMs },
     );
   }

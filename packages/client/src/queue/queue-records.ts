@@ -66,7 +66,10 @@ export function toProducerRecord(
 function timeText(name: string, at: number): string {
   const time = Math.ceil(at);
   if (Number.isSafeInteger(time) && time > 0) return String(time);
-  throw new BarnabasError('INVALID_REQUEST', `${name} cannot be ${String(at)}: a time is milliseconds since 1970`);
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    `${name} must be a timestamp in milliseconds since the Unix epoch, not ${String(at)}`,
+  );
 }
 
 export function toQueueRecord({ record, deliveryCount }: v1.SharedRecord): QueueRecord | undefined {

@@ -88,8 +88,8 @@ export class QueueWorker {
       await consumer.acknowledge(record, 'ACCEPT');
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      logger.warn('A record could not be acknowledged', {
-        action: 'none: it may be processed again',
+      logger.warn('Failed to acknowledge record', {
+        action: 'no action is needed; the record may be processed again',
         topic,
         partition,
         offset,

@@ -174,6 +174,6 @@ export class Queue {
   }
 
   #checkOpen(): void {
-    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', `queue ${this.name} is closed`);
+    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', `Queue ${this.name} is closed`);
   }
 }

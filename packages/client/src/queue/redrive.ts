@@ -40,7 +40,7 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   const [group] = await admin.describe([groupId]);
   const topic = group?.deadLetterTopic ?? '';
   if (topic === '') {
-    throw new BarnabasError('INVALID_REQUEST', `share group ${groupId} has no dead letter topic`, { groupId });
+    throw new BarnabasError('INVALID_REQUEST', `Share group ${groupId} has no dead letter topic`, { groupId });
   }
   const { partitions } = await router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false });
   const questions = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }));

@@ -44,7 +44,7 @@ export class Replies {
     const answer = deferred<ConsumerRecord>();
     const timer = timers.after(timeoutMs, () => {
       this.#waiting.delete(correlationId);
-      answer.reject(new BarnabasError('REQUEST_TIMED_OUT', `no answer has come within ${timeoutMs} ms`));
+      answer.reject(new BarnabasError('REQUEST_TIMED_OUT', `No reply was received within ${timeoutMs} ms`));
     });
     answer.promise.catch(() => undefined);
     this.#waiting.set(correlationId, { answer, timer });
@@ -52,7 +52,7 @@ export class Replies {
   }
 
   async close(): Promise<void> {
-    this.#fail(new BarnabasError('INVALID_REQUEST', 'the queue is closed'));
+    this.#fail(new BarnabasError('INVALID_REQUEST', 'The queue is closed'));
     await this.#consumer.close();
   }
 

@@ -185,7 +185,9 @@ export class ShareLink {
     const stream = channel.client(v1.ShareServiceDefinition).shareConsume();
     let isStarted = false;
     const timer = this.router.environment.timers.after(timeoutMs, () => {
-      started.reject(new BarnabasError('REQUEST_TIMED_OUT', `the share group has not answered within ${timeoutMs} ms`));
+      started.reject(
+        new BarnabasError('REQUEST_TIMED_OUT', `The share group coordinator did not respond within ${timeoutMs} ms`),
+      );
       stream.cancel();
     });
     stream.handle({
@@ -206,7 +208,10 @@ export class ShareLink {
       onClose: (error) => {
         timer.cancel();
         if (isStarted) ended.resolve(error);
-        else started.reject(error ?? new BarnabasError('NETWORK_EXCEPTION', 'the share group has closed the stream'));
+        else
+          started.reject(
+            error ?? new BarnabasError('NETWORK_EXCEPTION', 'The share group coordinator closed the stream'),
+          );
       },
     });
     stream.write({ request: { $case: 'start', start: { ...this.options.start, replacesMemberId: this.#memberId } } });
@@ -219,7 +224,7 @@ export class ShareLink {
     this.#drainTimer?.cancel();
     this.#drainTimer = undefined;
     this.options.onBroken();
-    const error = new BarnabasError('NETWORK_EXCEPTION', 'the stream broke off: the record may be delivered again');
+    const error = new BarnabasError('NETWORK_EXCEPTION', 'The stream was interrupted. The record may be redelivered.');
     const sent = [...this.#sent.values()];
     this.#sent.clear();
     for (const batch of sent) {
@@ -286,5 +291,5 @@ export class ShareLink {
 }
 
 function closed(): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', 'the queue consumer is closed');
+  return new BarnabasError('INVALID_REQUEST', 'The queue consumer is closed');
 }

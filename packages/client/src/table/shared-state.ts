@@ -114,7 +114,8 @@ export class SharedState<S extends StateOfRecords> {
       await makeTopic();
     }
     const followed = await this.#follow();
-    if (followed === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', `${topic} is not there: retry`);
+    if (followed === undefined)
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', `Topic ${topic} is not available. Retry the call.`);
     await followed.current();
     const producer = (this.#producer ??= new Producer(router, PRODUCER_OPTIONS));
     const { clock } = router.environment;
@@ -142,7 +143,8 @@ export class SharedState<S extends StateOfRecords> {
 
   /** Returns undefined if the topic does not exist, in which case there are no records. */
   async #follow(): Promise<FollowedTopic<S> | undefined> {
-    if (this.#isClosed) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'this node is stopping: go on at another');
+    if (this.#isClosed)
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This node is shutting down. Retry on another node.');
     if (this.#followed?.works === false) {
       void this.#followed.close();
       this.#followed = undefined;

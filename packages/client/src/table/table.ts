@@ -114,7 +114,7 @@ export class Table {
   async waitFor({ partition, offset }: Pick<RecordMetadata, 'partition' | 'offset'>): Promise<void> {
     const at = this.#partitions[partition];
     if (at === undefined)
-      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `${this.name} has no partition ${partition}`);
+      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Table ${this.name} has no partition ${partition}`);
     await this.#inTime(at.reached(offset + 1));
   }
 
@@ -171,7 +171,7 @@ export class Table {
 
   /** Stops reading the topic. The rows are no longer updated. */
   async close(timeoutMs?: number): Promise<void> {
-    if (this.#failure === undefined) this.#fail(new BarnabasError('INVALID_REQUEST', `table ${this.name} is closed`));
+    if (this.#failure === undefined) this.#fail(new BarnabasError('INVALID_REQUEST', `Table ${this.name} is closed`));
     this.#stopListening();
     for (const partition of this.#partitions) partition.close();
     this.#session.close();
@@ -231,7 +231,7 @@ export class Table {
   }
 
   #late(): BarnabasError {
-    const why = `table ${this.name} has not read so far within ${this.#timeoutMs} ms: is a partition without a leader, or a transaction open?`;
+    const why = `Table ${this.name} did not catch up within ${this.#timeoutMs} ms. Check for a partition without a leader, or an open transaction.`;
     return new BarnabasError('REQUEST_TIMED_OUT', why, { timeoutMs: this.#timeoutMs });
   }
 

@@ -59,5 +59,5 @@ export async function callCoordinator<T extends Answer>(
 }
 
 function noAnswer(id: string): BarnabasError {
-  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${id} did not answer`);
+  return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `The transaction coordinator of ${id} did not respond`);
 }

@@ -144,7 +144,7 @@ describe('the marker', () => {
     const committed = commitAfter(() => {
       stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop-answer' }));
     });
-    await expect(committed).rejects.toThrow(/whether the transaction was committed is unknown/);
+    await expect(committed).rejects.toThrow(/may or may not have been committed/);
     stop();
     expect(asked).toEqual([]);
     await transact('b');
@@ -194,7 +194,7 @@ test('what is refused for good is aborted, and the next transaction goes on', as
 
 test('without a clear answer the outcome is unknown, and nothing is sent before the epoch is raised', async () => {
   const stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop-answer' }));
-  await expect(transact('a')).rejects.toThrow(/whether the transaction was committed is unknown/);
+  await expect(transact('a')).rejects.toThrow(/may or may not have been committed/);
   stop();
   expect(asked).toEqual([]);
   const { producerEpoch = 0 } = batches[0] ?? {};

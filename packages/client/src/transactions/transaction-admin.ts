@@ -90,7 +90,8 @@ export class TransactionAdmin {
         return { found, error: found?.error };
       },
     );
-    if (found === undefined) throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the coordinator left out its answer');
+    if (found === undefined)
+      throw new BarnabasError('UNKNOWN_SERVER_ERROR', "The coordinator's response has no entry for the transaction");
     const { producerId, producerEpoch, timeoutMs, startedMs, partitions, groups, coordinatorId, prepared } = found;
     return {
       transactionalId,

@@ -300,7 +300,7 @@ export class Transactions {
 
   async abort(): Promise<void> {
     if (this.#state !== 'prepared') this.#mustBe('open');
-    this.#failure ??= new BarnabasError('INVALID_TXN_STATE', 'the transaction was aborted');
+    this.#failure ??= new BarnabasError('INVALID_TXN_STATE', 'The transaction was aborted');
     this.#parts.abandon(this.#failure);
     for (const part of this.#offsets) part.aborted();
     await this.#end(false);
@@ -439,12 +439,12 @@ export class Transactions {
   #refuse(wanted: State): never {
     const { transactionalId } = this.#parts;
     const why: Record<State, string> = {
-      new: 'the producer has to begin first: initTransactions',
-      ready: 'no transaction is open: beginTransaction',
-      open: 'a transaction is open, and a producer has one at a time: end it first',
-      ending: 'the transaction is being ended: wait for that',
-      prepared: 'the transaction is prepared: commit or abort it',
-      over: 'another producer has begun with this transactional id, or this one is closed: make a new producer',
+      new: 'the producer is not initialized. Call initTransactions() first.',
+      ready: 'no transaction is open. Call beginTransaction() first.',
+      open: 'a transaction is already open. Commit or abort it first.',
+      ending: 'the transaction is being committed or aborted. Wait for it to finish.',
+      prepared: 'the transaction is prepared. Commit or abort it.',
+      over: 'this producer is closed, or was fenced by another with the same transactional id. Create a new producer.',
     };
     const name = this.#state === 'over' ? 'PRODUCER_FENCED' : 'INVALID_TXN_STATE';
     throw new BarnabasError(name, `${transactionalId}: ${why[this.#state]}`, { wanted });
@@ -458,7 +458,7 @@ function isDecided(error: unknown): boolean {
 function committedAfterAll(transactionalId: string): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
-    `the last transaction of ${transactionalId}, whose commit had no answer, has committed: its consumers go on behind it, and what they gave since is not to be worked on`,
+    `The previous transaction of ${transactionalId}, whose commit got no response, was committed. Its consumers resume after it. Discard the records that they have returned since.`,
     { transactionalId },
   );
 }
@@ -466,7 +466,7 @@ function committedAfterAll(transactionalId: string): BarnabasError {
 function aborted(transactionalId: string, cause: BarnabasError): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
-    `the transaction of ${transactionalId} has been aborted: it took longer than its time-out, or an operator has ended it`,
+    `The transaction of ${transactionalId} was aborted, either because it timed out or by an operator`,
     { transactionalId },
     { cause },
   );
@@ -474,12 +474,12 @@ function aborted(transactionalId: string, cause: BarnabasError): BarnabasError {
 
 function perhapsCommitted(cause: BarnabasError): BarnabasError {
   const { errorName, message, facts } = cause;
-  const text = `whether the transaction was committed is unknown, since its records had no clear answer: ${message}`;
+  const text = `The transaction may or may not have been committed, because the outcome of writing its records is unknown: ${message}`;
   return new BarnabasError(errorName, text, facts, { cause });
 }
 
 function notCommitted(cause: BarnabasError): BarnabasError {
   const { errorName, message, facts } = cause;
-  const text = `the transaction cannot be committed, only aborted, since something sent in it failed: ${message}`;
+  const text = `The transaction must be aborted because one of its operations failed: ${message}`;
   return new BarnabasError(errorName, text, facts, { cause });
 }

@@ -151,13 +151,16 @@ export class FollowedView implements ClusterView, MetadataPublisher {
 
   #missing(name: string): BarnabasError {
     if (this.clusterId === '') {
-      return new BarnabasError('BROKER_NOT_AVAILABLE', 'this node does not know its cluster yet: wait and retry');
+      return new BarnabasError(
+        'BROKER_NOT_AVAILABLE',
+        'This node has not loaded the cluster metadata yet. Wait and retry.',
+      );
     }
     const problem = topicNameProblem(name);
     if (problem !== undefined) return new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
     return new BarnabasError(
       'UNKNOWN_TOPIC_OR_PARTITION',
-      `topic ${name} does not exist: check the name or create the topic`,
+      `Topic ${name} does not exist. Check the name, or create the topic.`,
       { topic: name },
     );
   }

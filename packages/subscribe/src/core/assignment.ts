@@ -143,7 +143,7 @@ export class Assignment {
     const known = this.#state.partitions.find(assigned);
     if (known?.revocation === undefined) return known;
     const { topic, partition } = known;
-    const what = `${topic}-${partition} was given up before this was committed, and is assigned again`;
+    const what = `${topic}-${partition} was revoked before this commit completed, and has been assigned again`;
     this.#commits.forget(known, new BarnabasError('STALE_MEMBER_EPOCH', what, { topic, partition }));
     this.#forget(known);
     return undefined;

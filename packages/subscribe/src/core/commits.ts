@@ -207,17 +207,21 @@ export class Commits {
 
 /** This includes -1, the offset of an assigned partition that has no position yet. */
 export function illegalOffset({ topic, partition }: TopicPartition, offset: number): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', `${offset} is no position of ${topic}-${partition}: it is 0 or more`, {
-    topic,
-    partition,
-    offset,
-  });
+  return new BarnabasError(
+    'INVALID_REQUEST',
+    `Invalid offset ${offset} for ${topic}-${partition}: an offset must not be negative`,
+    {
+      topic,
+      partition,
+      offset,
+    },
+  );
 }
 
 function notYours({ topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError(
     'STALE_MEMBER_EPOCH',
-    `${topic}-${partition} is not this member's: only who owns a partition commits it`,
+    `Cannot commit ${topic}-${partition}: the partition is not assigned to this member`,
     { topic, partition },
   );
 }

@@ -52,7 +52,7 @@ export class Credits {
     if (records < 0 || bytes < 0) {
       throw new BarnabasError(
         'INVALID_REQUEST',
-        `credit is added to what is left and cannot be taken back: ${records} records and ${bytes} bytes must not be negative`,
+        `Credit must not be negative, but got ${records} records and ${bytes} bytes. Credit is cumulative and cannot be withdrawn.`,
         { records, bytes },
       );
     }

@@ -163,14 +163,14 @@ export class Reading {
     if (correlationId === BY_ITSELF) {
       throw new BarnabasError(
         'INVALID_REQUEST',
-        'the correlation_id of a seek is 1 or more: a sought with 0 is of a move that the node makes by itself',
+        'The correlation_id of a seek must be at least 1. The value 0 is reserved for position changes that the node initiates.',
       );
     }
     for (const { topic, partition, offset } of positions) {
       if (offset < LOG_START) {
         throw new BarnabasError(
           'INVALID_REQUEST',
-          `${topic}-${partition} cannot go on from offset ${offset}: an offset is 0 or more, -2 is the log's start, -1 its end`,
+          `Cannot seek ${topic}-${partition} to offset ${offset}. Use a non-negative offset, -2 for the start of the log, or -1 for its end.`,
           { topic, partition, offset },
         );
       }
@@ -323,7 +323,7 @@ export class Reading {
       owned,
       new BarnabasError(
         'OFFSET_OUT_OF_RANGE',
-        `the group has committed no offset of ${topic}-${partition}, and auto_offset_reset is NONE: seek to where reading is to begin`,
+        `The group has no committed offset for ${topic}-${partition}, and auto_offset_reset is NONE. Seek to a start offset.`,
         { topic, partition },
       ),
     );

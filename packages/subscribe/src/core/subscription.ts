@@ -110,13 +110,13 @@ export class Subscription {
   /** Another member still holds the client's instance id. Tells the client why it is waiting. */
   waiting({ errorName, message, facts }: BarnabasError): void {
     const { maxPollIntervalMs } = this.#state.settings;
-    const what = `${message}. This stream waits for that, at most ${maxPollIntervalMs} ms (max_poll_interval_ms)`;
+    const what = `This stream is waiting up to ${maxPollIntervalMs} ms (max_poll_interval_ms) to join the group: ${message}`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
   }
 
   /** A subscription change was rejected. The group keeps the client's previous subscription. */
   changeRefused({ errorName, message, facts }: BarnabasError): void {
-    const what = `${message}. The subscription is as it was before the change`;
+    const what = `The change was rejected, and the subscription is unchanged: ${message}`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
   }
 
@@ -198,7 +198,7 @@ export class Subscription {
       this.#leave(
         new BarnabasError(
           'UNKNOWN_MEMBER_ID',
-          `the client has said nothing for ${this.#state.settings.maxPollIntervalMs} ms although it has records: the member has left its group. Acknowledge, or say alive, more often; or raise max_poll_interval_ms`,
+          `The member left its group because the client held records and sent no message for ${this.#state.settings.maxPollIntervalMs} ms. Acknowledge records or send alive more often, or raise max_poll_interval_ms.`,
         ),
       );
       return;
@@ -244,9 +244,12 @@ export class Subscription {
       case 'alive':
         return;
       case 'start':
-        throw new BarnabasError('INVALID_REQUEST', 'start is the first message, and said once: a stream is one member');
+        throw new BarnabasError(
+          'INVALID_REQUEST',
+          'start may be sent only once, as the first message. Use one stream for each member.',
+        );
       case undefined:
-        throw new BarnabasError('INVALID_REQUEST', 'a message of Subscribe says one thing; this one says nothing');
+        throw new BarnabasError('INVALID_REQUEST', 'The Subscribe message is empty. Set exactly one request field.');
     }
   }
 
@@ -286,14 +289,14 @@ export class Subscription {
     if (offset > pushedUntil) {
       return new BarnabasError(
         'INVALID_REQUEST',
-        `position ${offset} of ${topic}-${partition} cannot be acknowledged: pushed is what is below ${pushedUntil}. A position is that of a message, or has a record's offset plus 1; between a seek and its sought nothing of before is to be acknowledged`,
+        `Cannot acknowledge position ${offset} of ${topic}-${partition}: only records below offset ${pushedUntil} have been pushed. Use the position of a message, or a record's offset plus 1. Do not acknowledge earlier records between a seek and its sought response.`,
         { topic, partition, offset, pushedUntil },
       );
     }
     if (metadata.length <= MAX_METADATA_LENGTH) return undefined;
     return new BarnabasError(
       'OFFSET_METADATA_TOO_LARGE',
-      `the metadata of a position has at most ${MAX_METADATA_LENGTH} characters, and at most offset.metadata.max.bytes of the cluster`,
+      `The metadata of a position must not exceed ${MAX_METADATA_LENGTH} characters or the cluster's offset.metadata.max.bytes`,
       { topic, partition, length: metadata.length },
     );
   }
@@ -358,6 +361,6 @@ function positionOf({ offset, leaderEpoch, metadata }: v1.SubscribePosition): Po
 function notWaitedFor(): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
-    `the coordinator did not answer within ${LAST_COMMIT_MS} ms, and the member leaves: whether this is committed is not known. What is not will be read again`,
+    `The coordinator did not respond within ${LAST_COMMIT_MS} ms while the member was leaving, so the outcome of the commit is unknown. Uncommitted records will be redelivered.`,
   );
 }

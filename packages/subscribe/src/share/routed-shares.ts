@@ -74,7 +74,7 @@ export class RoutedShares {
   #localFor(context: CallContext): ShareHandlers | undefined {
     if (!isForwarded(context)) return undefined;
     if (this.parts.local !== undefined) return this.parts.local;
-    throw new BarnabasError('NOT_COORDINATOR', 'a gateway coordinates no share groups');
+    throw new BarnabasError('NOT_COORDINATOR', 'A gateway does not coordinate share groups');
   }
 
   /** Calls the coordinator of one group. An error is returned as a response. */
@@ -153,5 +153,5 @@ function timeToTry({ timeoutMs }: CallContext): number {
 
 function checkCount(groupIds: readonly string[]): void {
   if (groupIds.length <= MAX_GROUPS) return;
-  throw new BarnabasError('INVALID_REQUEST', `a request may name ${MAX_GROUPS} groups, not ${groupIds.length}`);
+  throw new BarnabasError('INVALID_REQUEST', `A request may name at most ${MAX_GROUPS} groups, not ${groupIds.length}`);
 }

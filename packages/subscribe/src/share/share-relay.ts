@@ -46,14 +46,16 @@ export class ShareRelay {
 
   #fromClient(message: v1.ShareConsumeRequest): void {
     if (this.#start !== undefined) {
-      if (!this.#isStarted) throw new BarnabasError('INVALID_REQUEST', 'wait for `started` before anything else');
+      if (!this.#isStarted)
+        throw new BarnabasError('INVALID_REQUEST', 'Wait for `started` before sending further messages');
       if (this.#coordinator?.write(message) === false) this.client.pause();
       return;
     }
     if (message.request?.$case !== 'start') {
-      throw new BarnabasError('INVALID_REQUEST', 'the first message of a consumer is `start`');
+      throw new BarnabasError('INVALID_REQUEST', 'The first message of a consumer must be `start`');
     }
-    if (message.request.start.groupId === '') throw new BarnabasError('INVALID_GROUP_ID', 'name the share group');
+    if (message.request.start.groupId === '')
+      throw new BarnabasError('INVALID_GROUP_ID', 'The share group id must not be empty');
     this.#start = message;
     this.#deadlineMs = this.#now() + START_MS;
     this.#connect(message, message.request.start.groupId).catch((error: BarnabasError) => this.#end(error));
@@ -93,7 +95,10 @@ export class ShareRelay {
       if (endpoint !== undefined) return endpoint;
       const leftMs = this.#deadlineMs - this.#now();
       if (leftMs <= 0 || this.#isOver) {
-        throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${groupId} cannot be found: retry`);
+        throw new BarnabasError(
+          'COORDINATOR_NOT_AVAILABLE',
+          `Cannot find the coordinator of share group ${groupId}. Retry the call.`,
+        );
       }
       if (topic === undefined) await this.#makeTopic(groupId, leftMs);
       else await this.#pause();

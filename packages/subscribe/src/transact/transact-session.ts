@@ -38,9 +38,12 @@ export class TransactSession {
       },
       onEnd: () =>
         this.#next(async () => {
-          throw new BarnabasError('INVALID_TXN_STATE', 'the stream ended without a commit: the transaction is aborted');
+          throw new BarnabasError(
+            'INVALID_TXN_STATE',
+            'The transaction was aborted because the stream ended without a commit',
+          );
         }),
-      onClose: () => this.stop(new BarnabasError('NETWORK_EXCEPTION', 'the client is gone')),
+      onClose: () => this.stop(new BarnabasError('NETWORK_EXCEPTION', 'The client disconnected')),
     });
   }
 

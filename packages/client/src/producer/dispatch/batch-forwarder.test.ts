@@ -192,7 +192,7 @@ test('gives up at the time given', async () => {
 test('bytes that are no batch are refused on arrival', async () => {
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   await expect(sender.append(Buffer.from('no batch'), 1_000)).rejects.toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
-  expect(() => forwarder.forPartition('t', 0, 9 as v1.Acks)).toThrow('acks 9 is not known');
+  expect(() => forwarder.forPartition('t', 0, 9 as v1.Acks)).toThrow('acks value 9');
 });
 
 test('acks 0 resolves when it is on its way', async () => {

@@ -56,12 +56,12 @@ export class BatchForwarder {
   /** Returns the dispatcher for these acks, so that other kinds of sender can share its requests. */
   dispatcher(acks: v1.Acks): ProduceDispatcher {
     const dispatcher = this.#dispatchers.get(acks === v1.Acks.UNSPECIFIED ? v1.Acks.ALL : acks);
-    if (dispatcher === undefined) throw new BarnabasError('INVALID_REQUIRED_ACKS', `acks ${acks} is not known`);
+    if (dispatcher === undefined) throw new BarnabasError('INVALID_REQUIRED_ACKS', `Invalid acks value ${acks}`);
     return dispatcher;
   }
 
   close(): void {
-    const error = new BarnabasError('NETWORK_EXCEPTION', 'this node is stopping: send again to another');
+    const error = new BarnabasError('NETWORK_EXCEPTION', 'This node is shutting down. Retry on another node.');
     for (const dispatcher of this.#dispatchers.values()) dispatcher.close(error);
   }
 }
@@ -168,7 +168,9 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
     for (const batch of [...this.#queue]) {
       if (batch.deadlineMs > nowMs) continue;
       this.#queue.splice(this.#queue.indexOf(batch), 1);
-      batch.settle(new BarnabasError('REQUEST_TIMED_OUT', 'the leader could not be reached in time; nothing was sent'));
+      batch.settle(
+        new BarnabasError('REQUEST_TIMED_OUT', 'Timed out while connecting to the leader. Nothing was sent.'),
+      );
     }
     return this.#queue.reduce((next, { deadlineMs }) => Math.min(next, deadlineMs), Number.POSITIVE_INFINITY);
   }

@@ -92,6 +92,6 @@ export class ConditionalAppends {
 }
 
 function tooLarge(maxBytes: number): BarnabasError {
-  const why = `records on one condition make one batch, which has at most ${maxBytes} bytes (max.request.size): send fewer`;
+  const why = `The records of a conditional append must fit in one batch of at most ${maxBytes} bytes (max.request.size). Send fewer records.`;
   return new BarnabasError('MESSAGE_TOO_LARGE', why, { maxBytes });
 }

@@ -227,17 +227,21 @@ function receiptOf(
 }
 
 function ended(address: string): BarnabasError {
-  return new BarnabasError('NETWORK_EXCEPTION', `the produce stream to ${address} ended before the answer`, {
+  return new BarnabasError('NETWORK_EXCEPTION', `The produce stream to ${address} ended before the response arrived`, {
     address,
   });
 }
 
 function unanswered(address: string, timeoutMs: number): BarnabasError {
-  return new BarnabasError('REQUEST_TIMED_OUT', `${address} did not answer a produce request in ${timeoutMs} ms`, {
-    address,
-  });
+  return new BarnabasError(
+    'REQUEST_TIMED_OUT',
+    `${address} did not respond to a produce request within ${timeoutMs} ms`,
+    {
+      address,
+    },
+  );
 }
 
 function emptyAnswer(): BarnabasError {
-  return new BarnabasError('UNKNOWN_SERVER_ERROR', 'a produce answer has neither a response nor an error');
+  return new BarnabasError('UNKNOWN_SERVER_ERROR', 'A produce response has neither a result nor an error');
 }

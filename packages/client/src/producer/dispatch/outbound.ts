@@ -59,7 +59,7 @@ export function mayHaveBeenAppended(error: BarnabasError): boolean {
 export function perhapsAppended(error: BarnabasError): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
-    `a leader did not answer, and the batch may be in its log; the next one answered: ${error.message}`,
+    `The previous leader did not respond, so the batch may have been written. The new leader returned: ${error.message}`,
     error.facts,
     { cause: error },
   );

@@ -251,7 +251,7 @@ test('a batch that waits to be sent again expires there', () => {
   sender.expire(1_000);
   expect(batch('a').outcome).toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
   expect(batch('a').outcome).toMatchObject({
-    message: expect.stringContaining('The last answer was NOT_ENOUGH_REPLICAS: not now') as string,
+    message: expect.stringContaining('The last error was NOT_ENOUGH_REPLICAS: not now') as string,
   });
   expect(feed.failures).toBe(1);
   expect(sender.isIdle).toBe(true);
@@ -266,7 +266,7 @@ test('a refusal that was got over is no reason for a later time-out', () => {
   send();
   sender.expire(1_000);
   const message = (batch('b').outcome as BarnabasError).message;
-  expect(message).toMatch(/^a batch for t-0 was not acknowledged in time\. Whether it was appended is unknown\.$/);
+  expect(message).toMatch(/t-0 was not acknowledged in time\. It may or may not have been appended\.$/);
 });
 
 test('an answer without a clear meaning marks the batch', () => {

@@ -170,7 +170,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   /** Reports the outcome of one of this sender's batches. `leader` identifies the responder. */
   settle(batch: OutboundBatch, outcome: AppendResult | BarnabasError, leader: string, pauseUntilMs: number): void {
     const index = this.#inFlight.indexOf(batch as B);
-    assert(index !== -1, 'only a batch on its way comes back', { topic: this.topic, partition: this.partition });
+    assert(index !== -1, 'only an in-flight batch can be returned', { topic: this.topic, partition: this.partition });
     const own = this.#inFlight[index] as B;
     if (isFailure(outcome)) this.#refused(own, index, outcome, leader, pauseUntilMs);
     else this.#accepted(own, index, outcome);
@@ -320,12 +320,12 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   }
 
   #timedOut(batch: B): BarnabasError {
-    const outcome = batch.attempts === 0 ? 'It was not sent.' : 'Whether it was appended is unknown.';
+    const outcome = batch.attempts === 0 ? 'It was not sent.' : 'It may or may not have been appended.';
     const last = this.lastRefusal;
-    const reason = last === undefined ? '' : ` The last answer was ${last.errorName}: ${last.message}`;
+    const reason = last === undefined ? '' : ` The last error was ${last.errorName}: ${last.message}`;
     return new BarnabasError(
       'REQUEST_TIMED_OUT',
-      `a batch for ${partitionName(this.topic, this.partition)} was not acknowledged in time. ${outcome}${reason}`,
+      `A batch for ${partitionName(this.topic, this.partition)} was not acknowledged in time. ${outcome}${reason}`,
       { topic: this.topic, partition: this.partition, attempts: batch.attempts },
     );
   }

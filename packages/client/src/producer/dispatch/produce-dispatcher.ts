@@ -275,10 +275,10 @@ export class ProduceDispatcher {
 
   #tellOfWaiting(sender: PartitionSender, error: BarnabasError | undefined): void {
     waitsOf(this.#router).failed(waitName(sender), () => ({
-      message: `records for ${partitionName(sender.topic, sender.partition)} wait to be written`,
-      error: error?.message ?? 'no leader can be reached',
+      message: `Records for ${partitionName(sender.topic, sender.partition)} are waiting to be written`,
+      error: error?.message ?? 'the leader is unreachable',
       action:
-        'start the brokers that are missing ("barnabas topics describe --unavailable"); they are sent again until delivery.timeout.ms is over',
+        'start the missing brokers (see "barnabas topics describe --unavailable"); the records are retried until delivery.timeout.ms expires',
     }));
   }
 
@@ -286,8 +286,9 @@ export class ProduceDispatcher {
   #tellOfDisk(error: BarnabasError): void {
     if (this.#now() < this.#toldOfDiskMs + TELL_AGAIN_MS) return;
     this.#toldOfDiskMs = this.#now();
-    const action = 'make room on that disk, or repair it; the records are sent again until delivery.timeout.ms is over';
-    this.#router.environment.logger.warn('a broker cannot store records', { error, action });
+    const action =
+      "free space on the broker's disk, or repair it; the records are retried until delivery.timeout.ms expires";
+    this.#router.environment.logger.warn('Broker failed to store records', { error, action });
   }
 
   #lookForSuccessors(): void {
@@ -437,7 +438,7 @@ function succeeded({ sender, leader }: Part): BarnabasError {
   const { topic, partition } = sender;
   return new BarnabasError(
     'NETWORK_EXCEPTION',
-    `broker ${leader.brokerId} leads ${partitionName(topic, partition)} no more and has not answered`,
+    `Broker ${leader.brokerId} lost leadership of ${partitionName(topic, partition)} before it responded`,
     { topic, partition, leader: leader.brokerId, leaderEpoch: leader.leaderEpoch },
   );
 }
@@ -462,7 +463,7 @@ function toEntry({ sender, batches, leader }: Part): v1.ProduceEntry {
 
 function outcomeOf(result: v1.ProduceResult | undefined): AppendResult | BarnabasError {
   if (result === undefined) {
-    return new BarnabasError('UNKNOWN_SERVER_ERROR', 'a leader left an entry out of its produce answer');
+    return new BarnabasError('UNKNOWN_SERVER_ERROR', "The leader's produce response is missing an entry");
   }
   return result.error === undefined ? result : errorFromProto(result.error);
 }
