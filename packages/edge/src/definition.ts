@@ -9,13 +9,13 @@ export interface EdgeDefinition {
   readonly name: string;
   readonly config: Pick<ConfigDefinition<ConfigKeys>, 'names' | 'describe'>;
   /**
-   * Undefined where the edge is off: none of its code is loaded then. `isLocal`: whether this machine alone reaches the
-   * node's HTTP port. Throws a ConfigError for values that are not allowed.
+   * Returns undefined, without loading the edge's code, if the edge is disabled. `isLocal` is true if the node's HTTP
+   * port is reachable only from this machine. Throws a ConfigError for invalid values.
    */
   load(given: Assignments, isLocal: boolean): Promise<MakeEdge | undefined>;
 }
 
-/** What an edge is told of its node's configuration. */
+/** The part of the node's configuration that an edge receives. */
 export interface EdgeSettings<V> {
   readonly config: V;
   readonly isLocal: boolean;
@@ -24,9 +24,9 @@ export interface EdgeSettings<V> {
 export interface EdgeOptions<K extends ConfigKeys> {
   readonly name: string;
   readonly config: ConfigDefinition<K>;
-  /** Default: always. */
+  /** Whether the edge is enabled. By default, it always is. */
   readonly isOn?: (settings: EdgeSettings<ValuesOf<K>>) => boolean;
-  /** Imports the code: what index.ts itself imports is loaded by every node. */
+  /** Imports the edge's code lazily, because every node loads the static imports of index.ts. */
   readonly code: () => Promise<(parts: EdgeParts, settings: EdgeSettings<ValuesOf<K>>) => Edge>;
 }
 

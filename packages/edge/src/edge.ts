@@ -16,46 +16,51 @@ import type { MetadataPublisher } from '@barnabas/metadata';
 import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/handlers';
 import type { Environment, FaultListener, ServiceRegistration } from '@barnabas/rpc';
 
-/** What a node gives to each. */
+/** The dependencies that a node provides to each edge. */
 export interface EdgeParts {
-  /** Clock, timers, randomness and logger; and the node's metrics, to which an edge adds its own. */
+  /**
+   * The clock, timers, randomness and logger, and the node's metrics registry, to which an edge adds its own metrics.
+   */
   readonly environment: Environment;
   readonly router: ClusterRouter;
-  /** To call the node's services as a caller does. Undefined where the node cannot tell who calls. */
+  /** Calls the node's services on behalf of a client. Returns undefined if the node cannot identify callers. */
   readonly localServer: () => LocalServer | undefined;
   readonly callers: CallerAccess | undefined;
-  /** How clients are treated at a port of the edge's own. Throws a ConfigError where its protocol has no login for them. */
+  /**
+   * The access settings for a listener of the edge. Throws a ConfigError if its protocol cannot authenticate the
+   * clients.
+   */
   readonly accessAt: (listener: NamedAddress) => Partial<PortAccess>;
-  /** Host names that callers over HTTP may use, beside IP addresses and localhost. */
+  /** The host names that HTTP clients may use, in addition to IP addresses and localhost. */
   readonly hosts: readonly string[];
-  /** The node's services, for an edge that calls them as a part of the node. */
+  /** The node's services, for an edge that calls them as part of the node. */
   readonly services: () => readonly ServiceRegistration[];
-  /** Tells of every change of metadata, from the beginning on. For the time in which edges are made. */
+  /** Subscribes to all metadata changes, from the beginning. Call it only while the edge is being constructed. */
   readonly follow: (publisher: MetadataPublisher) => void;
-  /** Makes a topic that edges of all nodes share, unless it is there. */
+  /** Creates a topic that the edges of all nodes share, unless it already exists. */
   readonly makeTopic: (name: string) => Promise<void>;
   readonly onFault: FaultListener;
 }
 
 export interface Edge {
-  /** Over gRPC, beside those of the log. */
+  /** The gRPC services that the gateway serves alongside those of the log. */
   readonly services?: readonly ServiceRegistration[];
-  /** A browser that asks for no path is led to its first site. */
+  /** If true, a browser that requests the root path is redirected to this edge's first site. */
   readonly isFront?: boolean;
-  /** A port of its own, once it serves there. */
+  /** The edge's own listener, once it is listening. */
   readonly port?: EdgePort | undefined;
-  /** Over HTTP. Called once, and only where the node can tell who calls; so is start(). */
+  /** The edge's HTTP sites. Like start(), it is called once, and only if the node can identify callers. */
   sites?(localServer: LocalServer): readonly HttpSite[];
-  /** The cluster is known. A rejection keeps the node from its start. */
+  /** Called once the cluster's metadata is known. If it rejects, the node fails to start. */
   start?(localServer: LocalServer, callers: CallerAccess): Promise<void>;
-  /** Takes nothing more, and ends what goes on. */
+  /** Stops accepting work and ends the work in progress. */
   stop?(graceMs: number): Promise<void>;
-  /** The log has answered all that it took in. */
+  /** Called after the log has responded to all requests that it accepted. */
   close?(): Promise<void>;
 }
 
 export interface EdgePort {
-  /** Whose clients come there: `postgres`. */
+  /** The protocol of the listener's clients, such as `postgres`. */
   readonly name: string;
   readonly address: Address;
 }

@@ -1,7 +1,10 @@
 /** The error for an invalid statement, with the position in the statement's text. */
 import { BarnabasError } from '@barnabas/protocol';
 
-/** What a statement names and is not there, or a value that is none of its type: for callers that must tell these apart. */
+/**
+ * The kind of object that does not exist, or `value` for a value that is invalid for its type. Callers map it to a
+ * code.
+ */
 export type Missing = 'relation' | 'column' | 'function' | 'parameter' | 'value';
 
 export class SqlError extends Error {
@@ -9,7 +12,7 @@ export class SqlError extends Error {
 
   constructor(
     message: string,
-    /** Where in the statement, counted in characters from its start. */
+    /** The position in the statement, in characters from its start. */
     readonly at: number,
     readonly missing?: Missing,
   ) {
@@ -19,7 +22,7 @@ export class SqlError extends Error {
 
 const SHOWN_CHARACTERS = 40;
 
-/** For callers: INVALID_REQUEST with line, column and the text there. Other errors stay as they are. */
+/** Converts an SqlError to INVALID_REQUEST with the line, column and nearby text. Returns other errors unchanged. */
 export function toCallerError(error: unknown, text: string): unknown {
   if (!(error instanceof SqlError)) return error;
   const at = Math.min(error.at, text.length);

@@ -13,7 +13,7 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** The page sends it with every request. */
+/** The console sends this header with every request. */
 export const OWN_HEADER = 'x-barnabas-console';
 
 export class OriginGuard {
@@ -48,7 +48,8 @@ export class OriginGuard {
     const { origin } = headers;
     const isSameOrigin =
       origin === undefined ||
-      // A page of http:// on the same host is another site. Before a proxy with TLS, this port cannot tell.
+      // An http:// page on the same host is a different origin. Behind a proxy that terminates TLS, this cannot be
+      // detected.
       (URL.canParse(origin) &&
         new URL(origin).host === headers.host &&
         !(origin.startsWith('http:') && (socket as Partial<TLSSocket>).encrypted === true));
@@ -56,7 +57,7 @@ export class OriginGuard {
   }
 }
 
-/** By its very name: who has another below the same wildcard could lead it here. */
+/** Requires an exact match: the owner of another name under the same wildcard could point that name at this server. */
 function isCertified(host: string, socket: Socket): boolean {
   const { encrypted } = socket as Partial<TLSSocket>;
   const certificate = encrypted === true ? (socket as TLSSocket).getX509Certificate() : undefined;

@@ -2,13 +2,13 @@
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 
-/** Node.js takes 16 KiB of address and headers. */
+/** Node.js accepts at most 16 KiB for the URL and headers. */
 const MAX_TEXT = 15_000;
 
 export class Parameters {
   constructor(private readonly given: URLSearchParams) {}
 
-  /** An empty text counts as absent: a form sends it for a field that was not filled in. */
+  /** An empty string counts as absent, because a form sends one for a field that was left blank. */
   optional(name: string): string | undefined {
     const values = this.given.getAll(name);
     if (values.length > 1) throw illegal(`${name} is specified more than once`);
@@ -53,7 +53,7 @@ export class Parameters {
     return found;
   }
 
-  /** A JSON array of texts. */
+  /** A JSON array of strings. */
   names(name: string, max: number): readonly string[] {
     const refuse = () => illegal(`${name} must be a JSON array of at most ${max} strings`);
     let value: unknown;
