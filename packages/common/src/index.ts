@@ -13,3 +13,9 @@ export * from './random.js';
 export * from './time.js';
 export * from './tracing.js';
 export * from './turn-buffer.js';
+
+// Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.
+export { assert, InvariantError, present } from './assert.js';
+export { firstNotBefore } from './binary-search.js';
+export { deferred } from './deferred.js';
+export { atEndOfTurn } from './time.js';

@@ -7,7 +7,7 @@
  * current number of workers.
  */
 import { BarnabasError, keda, toBarnabasError } from '@barnabas/protocol';
-import { service } from '@barnabas/rpc';
+import { copyContext, service } from '@barnabas/rpc';
 import type { CallContext, CallOptions, FaultListener, ResponseStream, ServiceRegistration } from '@barnabas/rpc';
 import type { Timers } from '@barnabas/common';
 import type { LocalServer } from '@barnabas/edge/local-server';
@@ -98,7 +98,7 @@ export class ScalerService {
     this.#streams.add(stream);
     const look = async (): Promise<void> => {
       try {
-        const { isActive } = await this.#look(metadata, { ...context, timeoutMs: TIMEOUT_MS });
+        const { isActive } = await this.#look(metadata, copyContext(context, { timeoutMs: TIMEOUT_MS }));
         if (isActive !== told) stream.write({ result: isActive });
         told = isActive;
       } catch (error) {

@@ -335,16 +335,32 @@ function patchedHeader(
   partitionLeaderEpoch: number,
   logAppendTime: number,
 ): BatchHeader {
-  const lastOffset = baseOffset + header.lastOffsetDelta;
-  const assigned = { ...header, baseOffset, partitionLeaderEpoch, lastOffset };
-  if (logAppendTime === -1) return assigned;
-  return { ...assigned, timestampType: 'LogAppendTime', maxTimestamp: logAppendTime };
+  // The fields are listed in the order of readBatchHeader, so that all headers share one V8 shape. A spread does not.
+  return {
+    baseOffset,
+    sizeInBytes: header.sizeInBytes,
+    partitionLeaderEpoch,
+    crc: header.crc,
+    compression: header.compression,
+    timestampType: logAppendTime === -1 ? header.timestampType : 'LogAppendTime',
+    isTransactional: header.isTransactional,
+    isControl: header.isControl,
+    hasDeleteHorizon: header.hasDeleteHorizon,
+    lastOffsetDelta: header.lastOffsetDelta,
+    baseTimestamp: header.baseTimestamp,
+    maxTimestamp: logAppendTime === -1 ? header.maxTimestamp : logAppendTime,
+    producerId: header.producerId,
+    producerEpoch: header.producerEpoch,
+    baseSequence: header.baseSequence,
+    recordCount: header.recordCount,
+    lastOffset: baseOffset + header.lastOffsetDelta,
+  };
 }
 
 function slicesOf(stored: Buffer, headers: readonly BatchHeader[]): PlannedBatch[] {
   let at = 0;
   return headers.map((header) => {
-    const bytes = stored.subarray(at, at + header.sizeInBytes);
+    const bytes = header.sizeInBytes === stored.length ? stored : stored.subarray(at, at + header.sizeInBytes);
     at += header.sizeInBytes;
     return { header, bytes };
   });

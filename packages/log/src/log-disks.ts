@@ -147,6 +147,8 @@ class LogDisks implements LogManager {
   }
 
   directoryOf(topicId: string, partition: number): string {
+    const only = this.disks.length === 1 ? this.disks[0] : undefined;
+    if (only !== undefined) return only.directory;
     const id = idOf({ topicId, partition });
     return (this.homes.get(id) ?? this.#chosen.get(id) ?? this.#emptiest()).directory;
   }

@@ -88,8 +88,11 @@ export class LogReader {
     if (offset < logStartOffset || offset > logEndOffset) throw this.outOfRange(offset);
     const maxOffset = Math.min(request.maxOffset, logEndOffset);
     if (offset >= maxOffset) return { batches: [], nextOffset: offset };
-    const cached = tail.read({ ...request, maxOffset });
-    if (cached !== undefined) return this.#committed(request, this.#counted(cached, 'cache'));
+    const cached = tail.read(maxOffset === request.maxOffset ? request : { ...request, maxOffset });
+    if (cached !== undefined) {
+      this.#counted(cached, 'cache');
+      return request.committedOnly === true ? this.#committed(request, cached) : cached;
+    }
     const stored = { ...request, maxOffset: Math.min(maxOffset, writtenTo()) };
     const tier = this.options.tier();
     if (offset >= tier.localStartOffset) {

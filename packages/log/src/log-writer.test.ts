@@ -182,7 +182,7 @@ test('a writer that is stopped between two writes tells of both, and rests when 
       maxUnstableBytes: MiB,
       policy: () => ({ flushMessages: 1, flushMs: 1 }),
       isFiled: () => true,
-      onWritten: () => queueMicrotask(() => writer.stop(error)),
+      onWritten: () => writer.stop(error),
       onFailure: () => error,
     },
     0,

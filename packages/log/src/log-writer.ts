@@ -30,6 +30,8 @@ interface Group {
   endOffset: number;
   /** Its write, once begun. */
   write: Promise<void> | undefined;
+  /** When the write began, in monotonic time. */
+  beganMs: number;
 }
 
 /** A call of flush() that waits until everything below the offset is synced. */
@@ -205,11 +207,7 @@ export class LogWriter {
 
   #start(): void {
     if (this.#failure !== undefined || this.#running !== undefined || this.#isHeld) return;
-    this.#running = this.#run().finally(() => {
-      this.#running = undefined;
-      // What was enqueued between the loop's last look and now.
-      this.#startIfDue();
-    });
+    this.#running = this.#run();
   }
 
   #startIfDue(): void {
@@ -225,8 +223,17 @@ export class LogWriter {
         if (this.#flushes.some((flush) => flush.endOffset <= this.#stableEndOffset)) await this.#flushDue();
         const group = this.#beside ?? this.#queue.shift();
         this.#beside = undefined;
-        if (group !== undefined) await this.#write(group);
-        else if (this.#flushes.length === 0) return;
+        if (group === undefined) {
+          if (this.#flushes.length === 0) break;
+          continue;
+        }
+        this.#writing = group;
+        if (group.segmentEnd !== undefined) await this.#syncWritten();
+        const sync = group.write !== undefined || this.#isSynced(group);
+        group.write ??= this.#store(group, sync);
+        this.#writeBeside();
+        await group.write;
+        this.#written(group, sync);
       }
     } catch (error) {
       const failure = this.options.onFailure(error);
@@ -235,19 +242,9 @@ export class LogWriter {
       this.stop(failure);
     }
     // Stopped, maybe between two writes: nothing is on its way once this ends.
-    await this.#beside?.write?.catch(() => undefined);
+    if (this.#beside !== undefined) await this.#beside.write?.catch(() => undefined);
     this.#beside = undefined;
-  }
-
-  async #write(group: Group): Promise<void> {
-    this.#writing = group;
-    if (group.segmentEnd !== undefined) await this.#syncWritten();
-    const sync = group.write !== undefined || this.#isSynced(group);
-    group.write ??= this.#store(group, sync);
-    this.#writeBeside();
-    await group.write;
-    if (this.#failure !== undefined) throw this.#failure;
-    this.#written(group, sync);
+    this.#running = undefined;
   }
 
   /** A segment end alone closes a log or takes the place of deleted batches: nothing may outlast it. */
@@ -271,14 +268,15 @@ export class LogWriter {
     next.write.catch(() => undefined);
   }
 
-  async #store(group: Group, sync: boolean): Promise<void> {
-    const began = this.options.clock.monotonic();
+  #store(group: Group, sync: boolean): Promise<void> {
+    group.beganMs = this.options.clock.monotonic();
     const options = { sync, appends: true, beginsStretch: group.segmentEnd !== undefined };
-    await this.options.store.use((store) => store.write(this.#operations(group), options));
-    this.options.metrics.written(group.bytes, sync, this.options.clock.monotonic() - began);
+    return this.options.store.use((store) => store.write(this.#operations(group), options));
   }
 
   #written(group: Group, synced: boolean): void {
+    this.options.metrics.written(group.bytes, synced, this.options.clock.monotonic() - group.beganMs);
+    if (this.#failure !== undefined) throw this.#failure;
     this.#writing = undefined;
     this.#stableEndOffset = group.endOffset;
     if (synced) this.#synced();
@@ -352,6 +350,7 @@ function newGroup(baseOffset: number, segmentEnd: Buffer | undefined): Group {
     records: 0,
     endOffset: baseOffset,
     write: undefined,
+    beganMs: 0,
   };
 }
 

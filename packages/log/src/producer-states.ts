@@ -82,7 +82,9 @@ export class ProducerStates {
 export type SequenceVerdict = { readonly kind: 'new' } | { readonly kind: 'duplicate'; readonly of: ProducedBatch };
 
 export class ProducerChecker {
-  readonly #pending = new Map<number, ProducerEntry>();
+  /** The producers' entries after the checked batches, except the last one. Most appends have only one batch. */
+  #pending: Map<number, ProducerEntry> | undefined;
+  #last: BatchHeader | undefined;
 
   constructor(private readonly states: ProducerStates) {}
 
@@ -91,7 +93,8 @@ export class ProducerChecker {
    */
   check(header: BatchHeader): SequenceVerdict {
     if (header.producerId === -1) return { kind: 'new' };
-    const entry = this.#pending.get(header.producerId) ?? this.states.entry(header.producerId);
+    this.#applyLast();
+    const entry = this.#entry(header.producerId);
     const duplicate = entry === undefined ? undefined : findDuplicate(entry, header);
     if (duplicate !== undefined) return { kind: 'duplicate', of: duplicate };
     if (entry !== undefined) checkEpoch(entry, header);
@@ -99,8 +102,20 @@ export class ProducerChecker {
       if (entry === undefined) checkFirst(header);
       else checkSequence(entry, header);
     }
-    this.#pending.set(header.producerId, entryAfter(entry, header, 0));
+    this.#last = header;
     return { kind: 'new' };
+  }
+
+  #entry(producerId: number): ProducerEntry | undefined {
+    return this.#pending?.get(producerId) ?? this.states.entry(producerId);
+  }
+
+  #applyLast(): void {
+    const last = this.#last;
+    if (last === undefined) return;
+    this.#last = undefined;
+    this.#pending ??= new Map();
+    this.#pending.set(last.producerId, entryAfter(this.#entry(last.producerId), last, 0));
   }
 }
 
@@ -115,7 +130,9 @@ function entryAfter(entry: ProducerEntry | undefined, header: BatchHeader, now: 
     lastOffset: header.lastOffset,
     timestamp: header.maxTimestamp,
   };
-  return { producerId, producerEpoch, lastSeenMs: now, batches: [...before, batch].slice(-BATCHES_REMEMBERED) };
+  const batches = before.slice(1 - BATCHES_REMEMBERED);
+  batches.push(batch);
+  return { producerId, producerEpoch, lastSeenMs: now, batches };
 }
 
 function findDuplicate(entry: ProducerEntry, header: BatchHeader): ProducedBatch | undefined {

@@ -27,3 +27,20 @@ export * from '@barnabas/common/retry-after';
 export { TopicPattern } from './topic-pattern.js';
 export * from './compression/index.js';
 export * from './record-batch/index.js';
+
+// Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.
+export { BarnabasError } from './errors.js';
+export { crc32c } from './crc32c.js';
+export { BatchBuilder } from './record-batch/builder.js';
+export { consumedRecords } from './record-batch/consumed-records.js';
+export {
+  checksumIn,
+  countRecords,
+  isCoordinatorsMarker,
+  lastLeaderEpoch,
+  patchBatch,
+  readBatchHeader,
+  validateBatch,
+  validateProducerBatch,
+} from './record-batch/header.js';
+export { markWaiting } from './record-batch/mark-waiting.js';

@@ -47,6 +47,12 @@ export class CallerQuotas {
     });
   }
 
+  /** No quota is defined for any caller. */
+  get isEmpty(): boolean {
+    const configs = this.#options.image()?.configs;
+    return configs === undefined || configs.quotas.size + configs.tenants.size === 0;
+  }
+
   has(caller: Caller, key: CallerQuotaKey): boolean {
     return this.#of(caller, key).length > 0;
   }
@@ -94,7 +100,7 @@ export class CallerQuotas {
     // Calls from other nodes, whether their own or forwarded for clients, were counted at those nodes.
     if (caller.gateway !== undefined || caller.isNode === true) return NONE;
     const configs = this.#options.image()?.configs;
-    if (configs === undefined || configs.quotas.size + configs.tenants.size === 0) return NONE;
+    if (configs === undefined || this.isEmpty) return NONE;
     return this.#accounts[key].of(caller, configs, this.#now());
   }
 

@@ -115,8 +115,7 @@ export class QuotaControl {
 
   #unary(name: string, handler: Handler): Handler {
     const mutation = MUTATIONS.get(name);
-    return async (request, given) => {
-      const context = given as CallContext;
+    const throttled = async (request: unknown, context: CallContext): Promise<unknown> => {
       const { caller } = context;
       const waitedMs = await this.#turn(name, request, context);
       const run = async (message: unknown) => this.#quotas.timed(caller, () => handler(message, context));
@@ -127,6 +126,8 @@ export class QuotaControl {
       const response = await run(request);
       return waitedMs > 0 && name === PRODUCE ? { ...(response as object), throttleTimeMs: waitedMs } : response;
     };
+    return (request, context) =>
+      name === PRODUCE && this.#quotas.isEmpty ? handler(request, context) : throttled(request, context as CallContext);
   }
 
   #mutate(caller: Caller, partitions: number): number {

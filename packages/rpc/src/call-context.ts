@@ -40,29 +40,52 @@ export interface CallFacts {
   headers(): ReadonlyMap<string, string>;
 }
 
-/** The context has only own, enumerable properties, so an interceptor may copy it with `{...context}`. */
+/** Some properties of the context are getters on its prototype, so copy it with `copyContext`, not `{...context}`. */
 export function callContext(facts: CallFacts, cancellation: Cancellation): CallContext {
-  let headers: ReadonlyMap<string, string> | undefined;
-  let caller: Caller | undefined;
-  const read = () => (headers ??= facts.headers());
-  return {
-    method: facts.method,
-    peer: facts.peer,
-    timeoutMs: facts.timeoutMs,
-    givesMessages: facts.givesMessages === true,
-    get caller() {
-      return (caller ??= callersOf(facts).of(read()));
-    },
-    get clientId() {
-      return read().get(CLIENT_ID_HEADER) ?? '';
-    },
-    get headers() {
-      return read();
-    },
-    get signal() {
-      return cancellation.signal;
-    },
-  };
+  return new LazyContext(facts, cancellation);
+}
+
+/** Returns a copy of the context with some properties replaced. */
+export function copyContext(context: CallContext, changes: Partial<CallContext>): CallContext {
+  const { method, peer, timeoutMs, givesMessages = false, caller, clientId, headers, signal } = context;
+  return { method, peer, timeoutMs, givesMessages, caller, clientId, headers, signal, ...changes };
+}
+
+/** A class, because an object literal with getters takes several microseconds to create. */
+class LazyContext implements CallContext {
+  readonly method: string;
+  readonly peer: string;
+  readonly timeoutMs: number | undefined;
+  readonly givesMessages: boolean;
+  readonly #facts: CallFacts;
+  readonly #cancellation: Cancellation;
+  #headers: ReadonlyMap<string, string> | undefined;
+  #caller: Caller | undefined;
+
+  constructor(facts: CallFacts, cancellation: Cancellation) {
+    this.method = facts.method;
+    this.peer = facts.peer;
+    this.timeoutMs = facts.timeoutMs;
+    this.givesMessages = facts.givesMessages === true;
+    this.#facts = facts;
+    this.#cancellation = cancellation;
+  }
+
+  get caller(): Caller {
+    return (this.#caller ??= callersOf(this.#facts).of(this.headers));
+  }
+
+  get clientId(): string {
+    return this.headers.get(CLIENT_ID_HEADER) ?? '';
+  }
+
+  get headers(): ReadonlyMap<string, string> {
+    return (this.#headers ??= this.#facts.headers());
+  }
+
+  get signal(): AbortSignal {
+    return this.#cancellation.signal;
+  }
 }
 
 function callersOf({ callers, peer }: CallFacts): ConnectionCallers {

@@ -5,6 +5,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { Ear, overGrpc, overLocal, record, settled, text } from './test-kit/index.js';
 import type { Connect, Pair, Side, TestHandlers } from './test-kit/index.js';
+import { copyContext } from './call-context.js';
 import type { Caller } from './caller.js';
 import type { ConnectorOptions } from './connector.js';
 import { LOCAL_PEER } from './types.js';
@@ -229,7 +230,7 @@ describe.each<[string, Connect]>([
     test('runs interceptors in order, each with the context of the one before', async () => {
       const peers: string[] = [];
       const add = (mark: string) => ({
-        admit: async (context: CallContext) => ({ ...context, peer: `${context.peer}${mark}` }),
+        admit: async (context: CallContext) => copyContext(context, { peer: `${context.peer}${mark}` }),
       });
       const { client } = await connect(
         {

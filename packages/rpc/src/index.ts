@@ -51,3 +51,4 @@ export { notAuthenticated } from './sasl/errors.js';
 export { hostBased, loadKerberos } from './sasl/kerberos-library.js';
 export type { KerberosContext, KerberosLibrary } from './sasl/kerberos-library.js';
 export { pemsIn } from './tls/pem.js';
+export { copyContext } from './call-context.js';

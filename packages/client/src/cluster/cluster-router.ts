@@ -71,7 +71,9 @@ export class ClusterRouter {
       return undefined;
     }
     const endpoint = this.#endpoints.endpoint(known.leader);
-    return endpoint === undefined ? undefined : { ...endpoint, leaderEpoch: known.leaderEpoch };
+    if (endpoint === undefined) return undefined;
+    const { brokerId, address, isDirect } = endpoint;
+    return { brokerId, address, isDirect, leaderEpoch: known.leaderEpoch };
   }
 
   /** Returns the endpoint of a follower replica, or undefined while it is not directly reachable. */

@@ -53,9 +53,10 @@ export class PartitionSequences {
   /** Assigns the producer state of the next batch. */
   assign(recordCount: number): ProducerState {
     assert(this.mayAssign, 'sequence numbers are not assigned while a gap is unresolved');
-    const state = { ...this.#current(), baseSequence: this.#next };
-    this.#next = sequenceAfter(state, recordCount).baseSequence;
-    return state;
+    const { producerId, producerEpoch } = this.#current();
+    const baseSequence = this.#next;
+    this.#next = (baseSequence + recordCount) % SEQUENCES;
+    return { producerId, producerEpoch, baseSequence };
   }
 
   /** The leader accepted a batch, so it also has every batch numbered before it. */

@@ -15,3 +15,7 @@ export * from '../gen/barnabas/v1/sql_service.js';
 export * from '../gen/barnabas/v1/streams_group.js';
 export * from '../gen/barnabas/v1/telemetry_service.js';
 export * from '../gen/barnabas/v1/transaction_service.js';
+
+// Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.
+export { Acks } from '../gen/barnabas/v1/log_service.js';
+export { IsolationLevel } from '../gen/barnabas/v1/record.js';

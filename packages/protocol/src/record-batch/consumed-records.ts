@@ -3,7 +3,7 @@
  * one large message. Control batches are skipped.
  */
 import type * as v1 from '../messages/v1.js';
-import { splitBatches, validateBatch } from './header.js';
+import { readBatchHeader, validateBatch } from './header.js';
 import { RecordReader } from './records.js';
 import type { StoredRecord } from './types.js';
 
@@ -46,7 +46,10 @@ export function* consumedRecords(
 ): Generator<ConsumedChunk, void, undefined> {
   let records: v1.ConsumedRecord[] = [];
   let bytes = 0;
-  for (const { header, at } of splitBatches(batches)) {
+  for (let end = 0; end < batches.length; ) {
+    const at = end;
+    const header = readBatchHeader(batches, at);
+    end += header.sizeInBytes;
     if (header.isControl) continue;
     if (checkCrcs) validateBatch(batches, at);
     const reader = new RecordReader(batches, at);

@@ -8,6 +8,7 @@
  *                                            would wait behind the data), check whether a caller is still connected
  *                                            without ending the call, or distinguish a half-close from an abort
  *   call.stream.session                      identifies a call's connection, so that its caller is created only once
+ *   metadata.internalRepr                    lists a call's headers without copying them into an object first
  *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
  *   tcpConnect                               has no timeout: a dead host would block a channel for the two minutes that
  *                                            the kernel keeps trying to connect
@@ -18,7 +19,7 @@
 import { InvariantError } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/hosts';
 import { callerGone } from '../call-errors.js';
-import type { Server, ServerCredentials } from '@grpc/grpc-js';
+import type { Metadata, MetadataValue, Server, ServerCredentials } from '@grpc/grpc-js';
 import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js';
 import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream, ServerOptions } from 'node:http2';
 import { constants } from 'node:http2';
@@ -222,6 +223,11 @@ export function peerFacts(call: object, peer: string): PeerFacts {
 /** Returns the call's connection, or undefined if it is closed. */
 export function connectionOf(call: object): Http2Session | undefined {
   return streamOf(call).session;
+}
+
+/** The values of each header, by lowercase name. */
+export function metadataEntries(metadata: Metadata): ReadonlyMap<string, readonly MetadataValue[]> {
+  return metadata['internalRepr'];
 }
 
 function streamOf(call: object): ServerHttp2Stream {

@@ -30,7 +30,7 @@ import type { ListenerTls } from '../tls/credentials.js';
 import { toWireStatus } from '../wire-status.js';
 import { gateConnections } from './connection-gate.js';
 import type { ConnectionGate } from './connection-gate.js';
-import { connectionOf, peerFacts, tuneServer } from './insides.js';
+import { connectionOf, metadataEntries, peerFacts, tuneServer } from './insides.js';
 import { refuseKafkaClients } from './kafka-clients.js';
 import './quiet.js';
 import type { Sessions } from './insides.js';
@@ -236,7 +236,7 @@ function contextOf(call: ServerCall, route: Route, cancellation: Cancellation, a
   return callContext(
     {
       method: route.name,
-      peer: call.getPeer(),
+      peer: peerOf(call),
       timeoutMs: Number.isFinite(deadline) ? Math.max(0, deadline - Date.now()) : undefined,
       callers: admission.callers,
       headers: () => firstValues(call.metadata),
@@ -245,9 +245,21 @@ function contextOf(call: ServerCall, route: Route, cancellation: Cancellation, a
   );
 }
 
+/** Peer addresses by connection. grpc-js reads the address through a proxy object for every call. */
+const peers = new WeakMap<object, string>();
+
+function peerOf(call: ServerCall): string {
+  const connection = connectionOf(call);
+  if (connection === undefined) return call.getPeer();
+  let peer = peers.get(connection);
+  if (peer === undefined) peers.set(connection, (peer = call.getPeer()));
+  return peer;
+}
+
 function firstValues(metadata: Metadata): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
-  for (const [name, value] of Object.entries(metadata.getMap())) {
+  for (const [name, [value]] of metadataEntries(metadata)) {
+    if (value === undefined) continue;
     values.set(name, Buffer.isBuffer(value) ? value.toString('base64') : value);
   }
   return values;

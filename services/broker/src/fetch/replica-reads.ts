@@ -53,16 +53,13 @@ export interface ReplicaReadParts {
 }
 
 /** The contents of one outgoing message. */
-interface Parcel {
+interface Unsent {
+  readonly subscription: Subscription;
   readonly batches: readonly Buffer[];
   readonly bytes: number;
   readonly nextOffset: number;
   /** Whether this is the last message from its read. */
   readonly isLast: boolean;
-}
-
-interface Unsent extends Parcel {
-  readonly subscription: Subscription;
 }
 
 export class ReplicaReads implements PartitionReads {
@@ -256,8 +253,29 @@ export class ReplicaReads implements PartitionReads {
       subscription.state = 'waiting';
       this.#consider(subscription);
     } else {
-      for (const parcel of parcelsOf(result)) this.#unsent.push({ subscription, ...parcel });
+      this.#queue(subscription, result);
     }
+  }
+
+  /**
+   * Splits a read into messages: small batches are combined and large ones sent alone. An empty read yields one message
+   * that carries only offsets.
+   */
+  #queue(subscription: Subscription, result: ReadResult): void {
+    let batches: Buffer[] = [];
+    let bytes = 0;
+    for (const batch of result.batches) {
+      const previous = batches.at(-1);
+      if (previous !== undefined && Math.max(previous.length, batch.length) >= LARGE_BATCH_BYTES) {
+        const nextOffset = readBatchHeader(batch).baseOffset;
+        this.#unsent.push({ subscription, batches, bytes, nextOffset, isLast: false });
+        batches = [];
+        bytes = 0;
+      }
+      batches.push(batch);
+      bytes += batch.length;
+    }
+    this.#unsent.push({ subscription, batches, bytes, nextOffset: result.nextOffset, isLast: true });
   }
 
   #flush(): void {
@@ -342,30 +360,11 @@ function diverged(
   );
 }
 
-/**
- * Splits a read into messages: small batches are combined and large ones sent alone. An empty read yields one message
- * that carries only offsets.
- */
-function* parcelsOf({ batches, nextOffset }: ReadResult): Generator<Parcel> {
-  let small: Buffer[] = [];
-  let bytes = 0;
-  for (const [index, batch] of batches.entries()) {
-    const next = batches[index + 1];
-    small.push(batch);
-    bytes += batch.length;
-    if (next === undefined) break;
-    if (batch.length < LARGE_BATCH_BYTES && next.length < LARGE_BATCH_BYTES) continue;
-    yield { batches: small, bytes, nextOffset: readBatchHeader(next).baseOffset, isLast: false };
-    small = [];
-    bytes = 0;
-  }
-  yield { batches: small, bytes, nextOffset, isLast: true };
-}
-
 /** Concatenates batches. Avoids a copy if they are adjacent in memory, as they are after a single file read. */
 function joined(batches: readonly Buffer[]): Buffer {
   const [first] = batches;
   if (first === undefined) return NO_BATCHES;
+  if (batches.length === 1) return first;
   const { buffer, byteOffset } = first;
   let end = byteOffset;
   for (const batch of batches) {

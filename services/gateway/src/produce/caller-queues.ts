@@ -12,7 +12,9 @@ import { isBehindOthers, lastRefusalOf, ProducerIds, ProducerPartition } from '@
 import type { ClusterRouter, LingerQueue, ProduceDispatcher, TopicMetadata } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import type { CompressionType, Record as BatchRecord } from '@barnabas/protocol';
+import type { BatchBuffers } from './batch-buffers.js';
 import { RecordBatch } from './record-batch.js';
+import type { RecordBatchParts } from './record-batch.js';
 import type { RecordOutcomes } from './record-outcomes.js';
 import type { RecordRules } from './record-rules.js';
 import type { StickyTopic, StickyTopics } from './sticky-topics.js';
@@ -29,6 +31,9 @@ export interface CallerQueuesParts {
   readonly router: ClusterRouter;
   readonly dispatcher: ProduceDispatcher;
   readonly isIdempotent: boolean;
+  readonly buffers: BatchBuffers;
+  /** See RecordBatchParts. */
+  readonly isCopiedOnSuccess: boolean;
   readonly settings: BatchSettings;
   /** Makes a batch due after linger.ms, or after MAX_HOLD_MS if that is 0. */
   readonly linger: LingerQueue<RecordBatch>;
@@ -42,13 +47,6 @@ export interface CallerQueuesParts {
 
 /** A batch waits this long at most for the previous one, so that a stalled partition still reports its errors. */
 export const MAX_HOLD_MS = 50;
-
-/** A batch begins with room for as much as the one before it took, and at least this. */
-const MIN_BUFFER_BYTES = 512;
-
-/** Small buffers come from Node's pool: a buffer of its own costs more than building a small batch. */
-const grow = (buffer: Buffer, neededBytes: number): Buffer =>
-  Buffer.allocUnsafe(Math.max(neededBytes, 2 * buffer.length));
 
 class RecordQueue extends ProducerPartition<RecordBatch> {
   lastBatchBytes = 0;
@@ -152,16 +150,18 @@ export class CallerQueues {
     else linger.add(queue, batch);
   }
 
-  #newBatch(queue: RecordQueue, sticky: StickyTopic, { maxBatchBytes, limitName }: RecordRules): RecordBatch {
-    const { settings, router, isIdempotent } = this.#parts;
+  #newBatch(queue: RecordQueue, sticky: StickyTopic, rules: RecordRules): RecordBatch {
+    const { settings, router, isIdempotent, buffers, isCopiedOnSuccess } = this.#parts;
     const { batchSize, compression, deliveryTimeoutMs } = settings;
     const createdMs = router.environment.clock.monotonic();
-    const buffer = Buffer.allocUnsafe(Math.max(MIN_BUFFER_BYTES, queue.lastBatchBytes));
-    return new RecordBatch({
+    const parts: RecordBatchParts = {
       partition: queue.partition,
       sticky,
-      builder: { compression, maxBytes: batchSize, maxBatchBytes, limitName, grow },
-      buffer,
+      compression,
+      maxBytes: batchSize,
+      rules,
+      buffers,
+      isCopiedOnSuccess,
       isIdempotent,
       createdMs,
       deadlineMs: createdMs + deliveryTimeoutMs,
@@ -170,7 +170,8 @@ export class CallerQueues {
         if (outcome instanceof BarnabasError) this.#failed(queue, batch, outcome);
         this.#ended(queue, batch);
       },
-    });
+    };
+    return new RecordBatch(parts, queue.lastBatchBytes);
   }
 
   #failed(queue: RecordQueue, batch: RecordBatch, error: BarnabasError): void {

@@ -6,17 +6,26 @@ import { sequenceAfter } from '@barnabas/client/internals';
 import type { AppendResult, BuiltBatch } from '@barnabas/client/internals';
 import { assert } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, decodeRecords, NO_PRODUCER, setProducerState } from '@barnabas/protocol';
-import type { BatchBuilderOptions, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
+import type { CompressionType, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
+import type { BatchBuffers } from './batch-buffers.js';
 import type { RecordOutcomes } from './record-outcomes.js';
+import type { RecordRules } from './record-rules.js';
 import type { StickyTopic } from './sticky-topics.js';
 
 export interface RecordBatchParts {
   readonly partition: number;
   /** The partitions of its topic, among which it counts. */
   readonly sticky: StickyTopic;
-  readonly builder: BatchBuilderOptions;
-  /** Where the batch is built at first; it grows by itself. */
-  readonly buffer: Buffer;
+  readonly compression: CompressionType;
+  /** batch.size. */
+  readonly maxBytes: number;
+  readonly rules: RecordRules;
+  readonly buffers: BatchBuffers;
+  /**
+   * Whether a successful response shows that the leader has copied the batch. With acks NONE, a broker in this process
+   * may still be holding the buffer.
+   */
+  readonly isCopiedOnSuccess: boolean;
   readonly isIdempotent: boolean;
   readonly createdMs: number;
   readonly deadlineMs: number;
@@ -29,6 +38,7 @@ const NOT_SEALED = Buffer.alloc(0);
 export class RecordBatch implements BuiltBatch<RecordBatch> {
   readonly #parts: RecordBatchParts;
   #builder: BatchBuilder | undefined;
+  #buffer: Buffer;
   #waiting: RecordOutcomes[] = [];
   #indexes: number[] = [];
   #state: ProducerState = NO_PRODUCER;
@@ -41,9 +51,20 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
   /** Of the first request that is traced. */
   traceparent: string | undefined;
 
-  constructor(parts: RecordBatchParts, buffer = parts.buffer) {
+  /** The buffer starts with room for `expectedBytes`, and grows as needed. */
+  constructor(parts: RecordBatchParts, expectedBytes: number) {
+    const { compression, maxBytes, rules, buffers } = parts;
+    const { maxBatchBytes, limitName } = rules;
+    const buffer = buffers.take(expectedBytes);
+    const grow = (smaller: Buffer, neededBytes: number): Buffer => {
+      this.#buffer = buffers.take(neededBytes);
+      // The builder copies the contents before anything else can take the buffer.
+      buffers.release(smaller);
+      return this.#buffer;
+    };
     this.#parts = parts;
-    this.#builder = new BatchBuilder({ ...parts.builder, buffer });
+    this.#buffer = buffer;
+    this.#builder = new BatchBuilder({ compression, maxBytes, maxBatchBytes, limitName, buffer, grow });
   }
 
   get partition(): number {
@@ -116,7 +137,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
   }
 
   #half(): RecordBatch {
-    return new RecordBatch(this.#parts, Buffer.allocUnsafeSlow(this.bytes.length));
+    return new RecordBatch(this.#parts, this.bytes.length);
   }
 
   settle(outcome: AppendResult | BarnabasError): void {
@@ -124,6 +145,9 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
     this.isSettled = true;
     const [waiting, indexes] = [this.#waiting, this.#indexes];
     this.#parts.onSettled(this, outcome);
+    // After a failure or a retry, an abandoned request may still refer to the buffer.
+    const isUnreferenced = !(outcome instanceof BarnabasError) && this.attempts === 1 && this.#parts.isCopiedOnSuccess;
+    if (isUnreferenced) this.#parts.buffers.release(this.#buffer);
     for (let at = 0; at < waiting.length; at++) {
       const outcomes = waiting[at] as RecordOutcomes;
       const index = indexes[at] as number;

@@ -49,7 +49,8 @@ export class RecordOutcomes {
     if (known === undefined || index < first) {
       const baseOffset = result.baseOffset < 0 ? -1 : result.baseOffset + position;
       // The log start is of another time than the answer to all of the records.
-      const outcome = { kind: 'appended', ...result, baseOffset, logStartOffset: -1 } as const;
+      const { logAppendTimeMs } = result;
+      const outcome = { kind: 'appended', baseOffset, logAppendTimeMs, logStartOffset: -1 } as const;
       if (known === undefined) this.#parts.set(partition, { partition, outcome, recordIndexes: [index] });
       else {
         // Two batches may be answered in another order than they were appended.
@@ -98,11 +99,17 @@ export class RecordOutcomes {
     if (this.#isAnswered) return;
     this.#isAnswered = true;
     const parts = [...this.#parts.values()];
-    for (const { recordIndexes } of parts) recordIndexes.sort((one, other) => one - other);
-    parts.sort((one, other) => (one.recordIndexes[0] ?? 0) - (other.recordIndexes[0] ?? 0));
-    this.#receipt.answerParts(parts.length === 1 ? parts.map(whole) : parts);
+    if (parts.length === 1) {
+      this.#receipt.answerParts(parts.map(whole));
+      return;
+    }
+    for (const { recordIndexes } of parts) if (recordIndexes.length > 1) recordIndexes.sort(ascending);
+    this.#receipt.answerParts(parts.sort(byFirstRecord));
   }
 }
+
+const ascending = (one: number, other: number): number => one - other;
+const byFirstRecord = (one: Part, other: Part): number => (one.recordIndexes[0] ?? 0) - (other.recordIndexes[0] ?? 0);
 
 /** All records went one way, which needs no list of them. */
 function whole({ partition, outcome }: Part): WrittenPart {

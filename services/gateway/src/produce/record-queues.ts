@@ -15,6 +15,7 @@ import type { Receipt, WriteTerms } from '@barnabas/log-service';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
+import { BatchBuffers } from './batch-buffers.js';
 import { CallerQueues, makeDue, MAX_HOLD_MS } from './caller-queues.js';
 import type { BatchSettings } from './caller-queues.js';
 import type { RecordBatch } from './record-batch.js';
@@ -46,6 +47,7 @@ export class RecordQueues {
   readonly #parts: RecordQueuesParts;
   readonly #sticky: StickyTopics;
   readonly #unsettled = new Set<RecordBatch>();
+  readonly #buffers = new BatchBuffers();
   readonly #pools = new Map<v1.Acks, QueuePool>();
 
   constructor(parts: RecordQueuesParts) {
@@ -95,6 +97,8 @@ export class RecordQueues {
         sticky: this.#sticky,
         unsettled: this.#unsettled,
         isIdempotent: acks === v1.Acks.ALL,
+        buffers: this.#buffers,
+        isCopiedOnSuccess: acks !== v1.Acks.NONE,
         linger: new LingerQueue<RecordBatch>(settings.lingerMs || MAX_HOLD_MS, router.environment, (queue) =>
           makeDue(queue, dispatcher),
         ),

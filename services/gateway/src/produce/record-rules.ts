@@ -24,8 +24,10 @@ export function recordRules(topic: string, own: ReadonlyMap<string, string>, mes
   // Elsewhere the limits may not hold: the topic may have LogAppendTime by its broker's default.
   const isTimed = own.get('message.timestamp.type') === 'CreateTime';
   const refuseTime = isTimed ? timeLimits(topic, own) : undefined;
+  const { maxBatchBytes, limitName } = sizeLimit(topic, own.get('max.message.bytes'), messageMaxBytes);
   return {
-    ...sizeLimit(topic, own.get('max.message.bytes'), messageMaxBytes),
+    maxBatchBytes,
+    limitName,
     refusal: (record, now) => {
       if (needsKey && record.key === null) {
         return new BarnabasError(

@@ -236,7 +236,8 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   }
 
   #leaveFlight(batch: B, index: number): void {
-    this.#inFlight.splice(index, 1);
+    if (index === 0) this.#inFlight.shift();
+    else this.#inFlight.splice(index, 1);
     if (!batch.isIdempotent) this.#plainInFlight--;
   }
 
@@ -313,10 +314,10 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
   }
 
   #trimWindow(): void {
-    const isOpen = (batch: B): boolean => this.#inFlight.includes(batch) || this.#resend.includes(batch);
-    let closed = 0;
-    for (let oldest = this.#window[0]; oldest !== undefined && !isOpen(oldest); oldest = this.#window[closed]) closed++;
-    this.#window.splice(0, closed);
+    for (let oldest = this.#window[0]; oldest !== undefined; oldest = this.#window[0]) {
+      if (this.#inFlight.includes(oldest) || this.#resend.includes(oldest)) return;
+      this.#window.shift();
+    }
   }
 
   #timedOut(batch: B): BarnabasError {

@@ -160,7 +160,7 @@ export class ProduceDispatcher {
       }
       return false;
     }
-    if (sender.isPausing(nowMs, leaderName(endpoint))) {
+    if (nowMs < sender.notBeforeMs && sender.isPausing(nowMs, leaderName(endpoint))) {
       this.#wakeAt(sender.notBeforeMs);
       return false;
     }
@@ -247,9 +247,11 @@ export class ProduceDispatcher {
     }
     const waits = waitsOf(this.#router);
     if (!waits.isQuiet) waits.over(waitName(sender));
+    const { logAppendTimeMs, logStartOffset } = outcome;
     let { baseOffset } = outcome;
     for (const batch of batches) {
-      sender.settle(batch, { ...outcome, baseOffset }, leaderName(leader), 0);
+      // A sender needs the leader's name only for a failure.
+      sender.settle(batch, { baseOffset, logAppendTimeMs, logStartOffset }, '', 0);
       if (baseOffset >= 0) baseOffset += batch.recordCount;
     }
   }
