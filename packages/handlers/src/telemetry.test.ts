@@ -94,7 +94,7 @@ test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
   ['1 to 64 characters', '', {}],
   ['1 to 64 characters', 'x'.repeat(65), {}],
   ['at most 100 metrics', 'one', { metrics: Array.from({ length: 101 }, (_, at) => ({ name: `m${at}`, value: 1 })) }],
-  ['is no name of a metric', 'one', { metrics: [{ name: 'a"} 1\nb', value: 1 }] }],
+  ['is not a valid metric name', 'one', { metrics: [{ name: 'a"} 1\nb', value: 1 }] }],
 ])('refused: %s', async (message, id, more) => {
   await expect(push(id, more)).rejects.toMatchObject({
     errorName: 'INVALID_REQUEST',

@@ -194,7 +194,9 @@ describe('recovery after a crash', () => {
     disk().written.apply([{ type: 'put', key: batchKey(2), value }]);
     await offlineAt(world.open(), 2);
     disk().written.apply([{ type: 'put', key: Buffer.from('nonsense'), value }]);
-    await expect(world.open()).rejects.toMatchObject({ message: expect.stringContaining('none that this version') });
+    await expect(world.open()).rejects.toMatchObject({
+      message: expect.stringContaining('does not recognize the key'),
+    });
   });
 
   it('goes offline for epochs that go back', async () => {

@@ -147,7 +147,7 @@ describe('a record that does not fit is a fault, never skipped', () => {
     [
       'a newer metadata.version',
       [{ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 99 } } }],
-      /does not know: upgrade it/,
+      /metadata.version .* not support. Upgrade/,
     ],
     [
       'another cluster id',

@@ -11,7 +11,7 @@ test.each([
   ['', /must not be empty/],
   ['.', /must not be named "\."/],
   ['..', /must not be named "\.\."/],
-  ['x'.repeat(250), /250 characters; at most 249/],
+  ['x'.repeat(250), /250 characters, but at most 249/],
   ['a b', /a character other than/],
   ['a/b', /a character other than/],
   ['täglich', /a character other than/],

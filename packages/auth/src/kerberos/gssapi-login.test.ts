@@ -186,5 +186,5 @@ test('users are named as before, or by Kafka’s rules', async () => {
   expect(await nameBy(rules, { realm: 'ABROAD' })).toBe('User:ANN-ABROAD');
   expect(await nameBy(rules)).toBe('User:ann');
   await expect(nameBy('DEFAULT', { realm: 'ABROAD' })).rejects.toThrow('No rule in sasl.kerberos.principal.to.local');
-  expect(() => server('RULE:[1:$1')).toThrow('"RULE:[1:$1" is not');
+  expect(() => server('RULE:[1:$1')).toThrow('Invalid rule "RULE:[1:$1"');
 });

@@ -280,7 +280,7 @@ test('a record without a key is refused, and one from before goes', async () => 
       ['b', '1'],
       [null, '1'],
     ]),
-  ).toThrow('needs a key');
+  ).toThrow('without a key');
   expect(at.log.logEndOffset).toBe(2);
   await at.compact();
   expect(await at.records()).toEqual(['1:a=1']);

@@ -115,7 +115,7 @@ describe('a log with an index of its keys', () => {
     await expect(plain.learnKeys([bytes('a')])).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/key\.index\.enable/);
     plain.configure({ ...plain.config, ...INDEXED });
-    expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/looked up/);
+    expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/key lookup/);
   });
 
   it('is built for what is there when it is turned on, and goes when it is turned off', async () => {

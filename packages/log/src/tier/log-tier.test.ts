@@ -131,7 +131,7 @@ it('says what is missing where the broker has no remote store', async () => {
   await release(log);
   await world.stop();
   const bare = new World({ factory: world.memory });
-  await expect(readAll(await bare.open(CONFIG))).rejects.toThrow('set remote.log.storage.location');
+  await expect(readAll(await bare.open(CONFIG))).rejects.toThrow('Set remote.log.storage.location');
 });
 
 it('reads nothing that is damaged', async () => {
@@ -141,7 +141,7 @@ it('reads nothing that is damaged', async () => {
   await release(log);
   for (const body of objects.objects.values())
     body.writeUInt8(body.readUInt8(readBatchHeader(body).sizeInBytes - 1) ^ 1, readBatchHeader(body).sizeInBytes - 1);
-  await expect(readAll(log)).rejects.toThrow('cannot be read');
+  await expect(readAll(log)).rejects.toThrow('Cannot read');
   expect(log.offline).toBeUndefined();
 });
 

@@ -79,7 +79,7 @@ describe('a follower that hears its leader', () => {
   it('is a fault when a second one leads the same term', () => {
     const core = makeCore();
     core.step(heartbeat(1, 2));
-    expect(() => core.step(heartbeat(1, 3))).toThrow('a term has one leader');
+    expect(() => core.step(heartbeat(1, 3))).toThrow('at most one leader');
   });
 
   it.each([
@@ -113,7 +113,7 @@ describe('a leader', () => {
   it('is a fault when another leads its term', () => {
     const core = makeCore();
     makeLeader(core);
-    expect(() => core.step(heartbeat(1))).toThrow('a term has one leader');
+    expect(() => core.step(heartbeat(1))).toThrow('at most one leader');
   });
 
   it('does not count answers of a term that is over', () => {

@@ -84,7 +84,7 @@ describe('a broken rule is found', () => {
     ['a minority decides', 1, new CountsAMinority(), 'majority|one leader|committed|same|own term'],
     ['an entry of an earlier term commits', 4, new CommitsByAnOldTerm(), 'own term'],
     ['a vote is given however little the candidate holds', 3, new VotesForAnybody(), 'committed|replaced|same|lost'],
-    ['a node votes twice in a term', 17, new VotesTwice(), 'votes once'],
+    ['a node votes twice in a term', 17, new VotesTwice(), 'vote at most once'],
     ['a snapshot takes a log back', 16, new AppliesSnapshotsBackwards(), 'ahead of the commit index'],
     [
       'a change of the membership is committed by its leader alone',

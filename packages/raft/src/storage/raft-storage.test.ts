@@ -361,7 +361,7 @@ describe('RaftStorage', () => {
       const pointer = await stage(storage, mark, ['alpha', 'beta', 'gamma']);
       await storage.adopt(pointer);
       store.disk.corrupt(layout.chunkKey(pointer.id, 1), flip(7));
-      await expect(collect(storage.readSnapshot().records)).rejects.toThrow('piece 2 of the snapshot at 3');
+      await expect(collect(storage.readSnapshot().records)).rejects.toThrow('chunk 2 of the snapshot at 3');
       await store.write([{ type: 'del', key: layout.chunkKey(pointer.id, 1) }], { sync: true });
       await expect(collect(storage.readSnapshot().records)).rejects.toThrow('incomplete');
     });

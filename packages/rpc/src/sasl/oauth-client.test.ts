@@ -66,7 +66,7 @@ test('the id and the secret may stand in a JAAS line', async () => {
 
 test.each<[string, (response: ServerResponse) => void, string, string]>([
   ['says no', json({ error_description: 'unknown client' }, 401), 'SASL_AUTHENTICATION_FAILED', '401 unknown client'],
-  ['is in trouble', json({}, 503), 'NETWORK_EXCEPTION', 'it answers 503'],
+  ['is in trouble', json({}, 503), 'NETWORK_EXCEPTION', 'HTTP 503'],
   ['gives no token', json({ access_token: 'a\r\nb: c' }), 'SASL_AUTHENTICATION_FAILED', 'has no token'],
   ['hangs up', (response) => response.destroy(), 'NETWORK_EXCEPTION', 'Cannot get a token from http'],
 ])('a server that %s', async (_, said, errorName, message) => {

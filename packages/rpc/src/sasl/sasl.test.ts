@@ -114,10 +114,10 @@ describe('what a client is told in Kafka’s keys', () => {
 
   test.each<[SecuritySettings & Record<string, string>, string]>([
     [{ 'security.protocol': 'TLS' }, 'security.protocol must be'],
-    [{ 'security.protocol': 'SASL_SSL' }, 'PLAIN needs sasl.username'],
+    [{ 'security.protocol': 'SASL_SSL' }, 'PLAIN requires sasl.username'],
     [{ 'security.protocol': 'SSL', 'ssl.truststore.type': 'JKS' }, 'ssl.truststore.type must be PEM'],
-    [{ 'security.protocol': 'SSL', 'ssl.enabled.protocols': 'TLSv1.1' }, 'ssl.enabled.protocols must name'],
-    [{ 'security.protocol': 'SSL', 'ssl.cipher.suites': 'RC4' }, 'ssl.cipher.suites must name'],
+    [{ 'security.protocol': 'SSL', 'ssl.enabled.protocols': 'TLSv1.1' }, 'ssl.enabled.protocols may list only'],
+    [{ 'security.protocol': 'SSL', 'ssl.cipher.suites': 'RC4' }, 'ssl.cipher.suites may list only'],
     [
       {
         'security.protocol': 'SSL',
@@ -126,7 +126,7 @@ describe('what a client is told in Kafka’s keys', () => {
       },
       'no cipher suite for the versions in ssl.enabled.protocols (TLSv1.2)',
     ],
-    [{ 'ssl.protocol': 'TLS' }, 'ssl.protocol is no key'],
+    [{ 'ssl.protocol': 'TLS' }, 'ssl.protocol is not a client security setting'],
   ])('%j is refused', (settings, message) => {
     expect(() => clientSecurity(settings)).toThrow(message);
   });

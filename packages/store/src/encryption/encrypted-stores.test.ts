@@ -193,10 +193,12 @@ describe('keys', () => {
     expect(MasterKeys.parse(`# newest first\n2027=${key}\n2026=${SECOND.bytes.toString('base64')}\n`).current).toBe(
       '2027',
     );
-    expect(() => MasterKeys.parse('')).toThrow('it has no key');
+    expect(() => MasterKeys.parse('')).toThrow('contains no key');
     expect(() => MasterKeys.parse(`a b=${key}`)).toThrow('line 1');
-    expect(() => MasterKeys.parse(`a=${key}\na=${key}`)).toThrow('a is there twice');
-    expect(() => MasterKeys.parse('\na=aGVsbG8=')).toThrow(/^line 2: a must be 32 bytes in base64, as "openssl/);
+    expect(() => MasterKeys.parse(`a=${key}\na=${key}`)).toThrow('a is defined twice');
+    expect(() => MasterKeys.parse('\na=aGVsbG8=')).toThrow(
+      /^line 2: a must be 32 bytes in base64; generate a key with "openssl/,
+    );
   });
 });
 

@@ -98,7 +98,7 @@ export class Checker {
   ): void {
     const key = `${fromDirectory} in ${term}`;
     const other = this.#votes.get(key) ?? candidate;
-    assert(other === candidate, 'a node votes once in a term', { voter: from, term, candidate, other });
+    assert(other === candidate, 'a node must vote at most once per term', { voter: from, term, candidate, other });
     this.#votes.set(key, candidate);
   }
 
@@ -117,7 +117,11 @@ export class Checker {
 
   #leads(node: TestNode, term: number): void {
     const other = this.#leaders.get(term);
-    assert(other === undefined || other === node.id, 'a term has one leader', { term, id: node.id, other });
+    assert(other === undefined || other === node.id, 'a term must have at most one leader', {
+      term,
+      id: node.id,
+      other,
+    });
     if (other !== undefined) return;
     this.#leaders.set(term, node.id);
     const { snapshot, firstIndex } = node.core.status;
